@@ -117,6 +117,9 @@ export interface FollowOptions {
   readonly quiet?: boolean;
   /** Also prints the lines that the job has marked as details. */
   readonly showsDetails?: boolean;
+  /** The lines to leave out. */
+  readonly hides?: RegExp;
+  readonly hidesProgress?: boolean;
   /** Null means the latest job. */
   readonly number: number | null;
   readonly context: CommandContext;
@@ -147,7 +150,9 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
         if (quiet) return;
         if (dropped > 0) screen.line(`(${dropped} earlier lines are no longer available)`);
         for (const line of linesToShow(page, following)) screen.line(names.inText(line));
-        if (page.job.state === "running") screen.progress(progressLine(page.job));
+        if (page.job.state === "running" && !following.hidesProgress) {
+          screen.progress(progressLine(page.job));
+        }
       },
     });
     if ("ok" in result) return outcomeOf(result.ok, names);
@@ -163,11 +168,12 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
 /** Drops the last line of a failed job, because the error message repeats it. */
 function linesToShow(
   { job, from, lines, details = [] }: JobPage,
-  { showsDetails = false }: FollowOptions,
+  { showsDetails = false, hides }: FollowOptions,
 ): readonly string[] {
   const repeated = ["failed", "canceled"].includes(job.state) && lines.at(-1) === job.message;
   return (repeated ? lines.slice(0, -1) : lines)
-    .filter((_line, index) => showsDetails || !details.includes(from + index));
+    .filter((_line, index) => showsDetails || !details.includes(from + index))
+    .filter((line) => !hides?.test(line));
 }
 
 function outcomeOf(job: JobSummary, names: MemberNames): Outcome {

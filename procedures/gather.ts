@@ -109,6 +109,8 @@ export interface Wait {
   readonly limitMs: number;
   /** For one round of status calls. */
   readonly deadlineMs: number;
+  /** Is told once what the command waits for, if that takes longer than `silentMs`. */
+  readonly report?: (line: string) => void;
 }
 
 /** The last status and, after a timeout, the error. */
@@ -118,19 +120,22 @@ export interface Waited {
   readonly tookMs: number;
 }
 
-const pauseMs = 250;
+export const pauseMs = 250;
+/** A shorter wait needs no explanation. */
+export const silentMs = 3_000;
 /** A distant agent needs this long to respond. */
 const deadlineMsMin = 100;
 
 /** Never rejects: an unreachable agent may be about to start. */
 export async function waitUntil(
   cluster: Cluster,
-  { condition, wanted, limitMs, deadlineMs }: Wait,
+  { condition, wanted, limitMs, deadlineMs, report }: Wait,
   clock: Pick<ProcedureClock, "now" | "sleep">,
 ): Promise<Waited> {
   const startedAt = clock.now();
   let gathered: Gathered | null = null;
   let missing: string | null = null;
+  let isSilent = true;
   // No round begins after the limit.
   const holds = await pollUntil(
     clock,
@@ -142,15 +147,22 @@ export async function waitUntil(
       ).catch(reasonOf);
       gathered = typeof round === "string" ? gathered : round;
       missing = typeof round === "string" ? round : condition(round);
+      if (missing !== null && isSilent && waitedMs >= silentMs) {
+        isSilent = false;
+        report?.(`Waiting for ${wanted}: ${missing}`);
+      }
       return missing === null;
     },
   );
   const tookMs = clock.now() - startedAt;
   if (holds) return { gathered, failed: null, tookMs };
+  return { gathered, failed: timedOut(limitMs, `${wanted}: ${missing}`), tookMs };
+}
+
+export function timedOut(limitMs: number, what: string): Refusal {
   const seconds = Math.round(limitMs / 100) / 10;
-  const message = `Timed out after ${seconds} s waiting for ${wanted}: ${missing}`;
   const next = "run xenon why, or wait longer with --timeout SECONDS";
-  return { gathered, failed: new Refusal(message, { next }), tookMs };
+  return new Refusal(`Timed out after ${seconds} s waiting for ${what}`, { next });
 }
 
 function reasonOf(error: unknown): string {

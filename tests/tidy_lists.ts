@@ -364,7 +364,6 @@ export const impureFiles: readonly string[] = [
   "cmd/host/",
   "cmd/join/configure.ts",
   "cmd/join/host.ts",
-  "cmd/join/invite.ts",
   "cmd/join/progress.ts",
   "cmd/join/run.ts",
   "cmd/restore/check_copy.ts",

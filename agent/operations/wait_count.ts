@@ -38,12 +38,6 @@ export function isRaiseDue({ nodes, view }: Gathered, isBack = isAcknowledging):
   return Boolean(view.reduced) && back.length >= fullCount(view);
 }
 
-/** Whether only its minimum keeps this primary from lowering its count, and it can suspend writes instead. */
-export function maySuspendWrites(leader: NodeStatus): boolean {
-  return leader.role === "LEADER" && leader.reducible === true &&
-    leader.lowestCount === fullCount(leader);
-}
-
 /**
  * Makes the primary reject writes instead of letting them wait, because waiting commits block a copy. It
  * allows them again by itself. See `raft/membership/suspension.ts`.

@@ -284,7 +284,7 @@ function unreadable(path: string, reason: string): Error {
   return new Error(
     `Cannot use state file "${path}": ${reason}. It holds this node's votes, so it is never ` +
       "recreated automatically. Do not restore an older copy, which may lack a " +
-      'vote. Remove the node with "xenon cluster remove" on another node, delete the file, start ' +
-      "the agent and add the node again",
+      'vote. Move the file away, start the agent, and run "xenon join --replace" with this ' +
+      "host's address",
   );
 }

@@ -42,11 +42,11 @@ Deno.test("a state that could not be read back is not written", async () => {
   assert.equal(again.current.durable.promised, "");
 });
 
-Deno.test("the error for a damaged state says to add the node again, not to restore the file", async () => {
+Deno.test("the error for a damaged state says to join again, not to restore the file", async () => {
   const files: Files = { ...memoryFiles(), read: () => Promise.resolve("{") };
   await assert.rejects(
     Store.open(files, path, { member: "m" }),
-    /^Error: Cannot use state file "\/meta\/state\.json": .* Do not restore an older copy.*Remove the node with "xenon cluster remove"/,
+    /^Error: Cannot use state file "\/meta\/state\.json": .* Do not restore an older copy.*"xenon join --replace"/,
   );
 });
 

@@ -71,6 +71,8 @@ export interface LocalNode {
   readonly running: boolean;
   /** Both replication threads are running against the primary. */
   readonly follows: boolean;
+  /** It has a new state file, and so neither votes nor acknowledges until it has joined again. */
+  readonly hasLostState?: boolean;
   /** It was elected, and its promotion is complete. */
   readonly leads?: boolean;
   /** Its receiver acknowledges commits, or will when it is needed, even with a stopped applier. */

@@ -243,12 +243,14 @@ async function checkCopy(options: CheckOptions, findings: Findings) {
     found.locations[0]?.directory ?? "",
     inventory?.externalFiles ?? [],
   );
+  // `join` suspends the writes itself, after a dry run.
+  const isUnblocked = cluster.suspendable || options.request.joining && options.request.dryRun;
   const problems = [
     ...fixedProblems({ of: id, settings }, found.variables),
     ...await gtidModeProblems(options, found, local),
     whyWritable(status?.version ?? "", found.variables),
     ...external.problems,
-    inventory?.blocked === true && !cluster.suspendable ? blockedProblem(id, cluster) : null,
+    inventory?.blocked === true && !isUnblocked ? blockedProblem(id, cluster) : null,
   ].filter((problem) => problem !== null);
   const locations = [...found.locations, ...external.locations];
   const named = await jobDirectories(directories, locations, options.job);

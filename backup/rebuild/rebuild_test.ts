@@ -385,6 +385,14 @@ Deno.test("a rebuild for xenon join names no next step, and does not say that al
   assert.doesNotMatch(lines.join("\n"), /cluster add|completed OK|was rebuilt/);
 });
 
+Deno.test("a member without its state file does not wait to catch up, and is told to join", async () => {
+  const node = new FakeNode();
+  node.hasLostState = true;
+  const { task, lines } = taskOf();
+  assert.equal(await rebuildServer(optionsOf(node), task, rebuildRequest), "completed OK!");
+  assert.ok(lines.some((line) => line.includes("xenon join --replace a:1")));
+});
+
 Deno.test("a dry run shows the steps and touches nothing", async () => {
   const node = new FakeNode();
   const { task, lines } = taskOf();

@@ -438,6 +438,13 @@ async function follow(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
     return;
   }
   const { host } = run.options;
+  // The primary may be unable to commit, and so to let it catch up, until it acknowledges again.
+  if (host.local().hasLostState) {
+    const join = `xenon join --replace ${host.self}`;
+    if (!checkpoint.joining) task.report(`Next: this node has lost its state file: run "${join}"`);
+    await run.record.write(checkpoint, "S18");
+    return;
+  }
   await until(run, "start replicating", ({ follows }) => follows);
   if (!host.local().leads) task.report("Replicating from the primary");
   await run.record.write(checkpoint, "S17");

@@ -1,18 +1,18 @@
 /** Membership changes: `cluster add`, `addidle`, `remove` and `removeidle`. */
+import { type AgentCall, callPeer } from "../../agent/transport/rpc/calls.ts";
+import { callOrRefuse } from "../../procedures/calls.ts";
 import {
-  type AgentCall,
-  callPeer,
-  isError,
-  isUnreachable,
-  reasonsOf,
-} from "../../agent/transport/rpc/calls.ts";
-import { callSlow, type SlowCall } from "../../agent/transport/rpc/slow_calls.ts";
-import { callError, callOrRefuse } from "../../procedures/calls.ts";
+  changeMembers,
+  type ChangeRequest,
+  type ChangeVerb,
+  checkStatus,
+  paramsOf,
+} from "../../procedures/change_members.ts";
 import { gatherForChange, waitUntil } from "../../procedures/gather.ts";
-import { leavesTooFewVoters } from "../../procedures/members.ts";
 import {
   type Condition,
   hasLostState,
+  leavesTooFewVoters,
   nodesAreGone,
   nodesAreIdle,
   nodesVote,
@@ -33,63 +33,20 @@ import { command, type Declaration } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
 import { askStatus, statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
-import { hasStarted } from "../../procedures/join/role.ts";
+import { hasStarted } from "../../agent/diagnosis/cluster/join_facts.ts";
 import { joinProgressPath, newConfigPath } from "../lookup.ts";
-import type { Cluster, CommandContext } from "../ports.ts";
+import type { Cluster, CommandContext, Environment } from "../ports.ts";
 import { enableGtids } from "./enable_gtid.ts";
 import { warnOfObjects } from "./objects.ts";
 
 /** The other membership commands have none of these. */
 type AddOptions = OptionsOf<typeof addOptions>;
 
-export interface ChangeRequest extends AddOptions {
-  /** The agents to add or to remove, as `host:port`. */
-  readonly nodes: readonly string[];
-  readonly deadlineMs: number;
-  /** Another node will take the place of the removed one. */
-  readonly replaced?: boolean;
-}
-
-export type ChangeVerb = "add" | "addidle" | "remove" | "removeidle";
-
-interface Change {
-  readonly method: `cluster.${"add" | "addIdle" | "remove" | "removeIdle"}`;
-  /** Completes "Cannot ..." in the error message. */
-  readonly cannot: (nodes: string) => string;
-  readonly next: string;
-  readonly complete: (nodes: readonly string[]) => Condition;
-}
-
-const addAgain =
-  "fix the reported problem (config changes need xenon config reload or a restart), " +
-  "then retry; the command is safe to repeat";
-const checkStatus = "check each node's message in xenon cluster status";
-
-const changes: Readonly<Record<ChangeVerb, Change>> = {
-  add: {
-    method: "cluster.add",
-    cannot: (nodes) => `add ${nodes} to the cluster`,
-    next: addAgain,
-    complete: nodesVote,
-  },
-  addidle: {
-    method: "cluster.addIdle",
-    cannot: (nodes) => `add ${nodes} to the cluster as idle`,
-    next: addAgain,
-    complete: nodesAreIdle,
-  },
-  remove: {
-    method: "cluster.remove",
-    cannot: (nodes) => `remove ${nodes} from the cluster`,
-    next: checkStatus,
-    complete: nodesAreGone,
-  },
-  removeidle: {
-    method: "cluster.removeIdle",
-    cannot: (nodes) => `remove the idle member ${nodes} from the cluster`,
-    next: checkStatus,
-    complete: nodesAreGone,
-  },
+const completions: Readonly<Record<ChangeVerb, (nodes: readonly string[]) => Condition>> = {
+  add: nodesVote,
+  addidle: nodesAreIdle,
+  remove: nodesAreGone,
+  removeidle: nodesAreGone,
 };
 
 const waitHelp: Readonly<Record<ChangeVerb, string>> = {
@@ -146,12 +103,11 @@ async function runChange(
     const stopped = await enableGtids(cluster, options, context);
     if (stopped !== null) return stopped;
   }
-  const request = { ...options, deadlineMs: changeDeadlineMs(context) };
+  const request = { ...options, deadlineMs: changeDeadlineMs(context), limitMs: waitMs(context) };
   if (dryRun) return await showAddPlan(cluster, { ...request, params: paramsOf(request) });
   if (kind === "remove" && !options.yes) await confirmRemoval(cluster, nodes, context);
-  const change = { ...options, verb: kind, limitMs: waitMs(context) };
   const wasMember = kind === "add" && await isInStartedCluster(cluster);
-  const outcome = await applyChange(cluster, change, context);
+  const outcome = await applyChange(cluster, kind, request, context.env);
   if (kind === "add") await remindOfJoin(cluster, { nodes, wasMember }, context);
   if (kind.startsWith("add")) await warnOfObjects(cluster, [cluster.local, ...nodes], context.env);
   return outcome;
@@ -202,81 +158,26 @@ async function confirmRemoval(
   });
 }
 
-interface AppliedChange extends Omit<ChangeRequest, "deadlineMs"> {
-  readonly verb: ChangeVerb;
-  readonly wait: boolean;
-  readonly limitMs: number;
-  /** The command continues afterwards, so the output must not say that it is complete. */
-  readonly isStep?: boolean;
-}
-
 /** Makes the change and, with `wait`, waits until it has taken effect. */
-export async function applyChange(
+async function applyChange(
   cluster: Cluster,
-  change: AppliedChange,
-  context: CommandContext,
+  verb: ChangeVerb,
+  request: ChangeRequest & { readonly wait: boolean },
+  env: Environment,
 ): Promise<Outcome> {
-  const { env } = context;
-  const { verb, nodes, wait, limitMs } = change;
-  const request = { ...change, deadlineMs: changeDeadlineMs(context) };
-  const following = { limitMs, clock: env, report: (line: string) => env.report(line) };
-  const { stdout } = await changeCluster(cluster, verb, request, following);
+  const { nodes, wait, limitMs } = request;
+  const { stdout } = printReport(await changeMembers(cluster, verb, request, env));
   if (!wait) return success((await readMemberNames(cluster)).inText(stdout));
   const { gathered, failed, tookMs } = await waitUntil(cluster, {
-    condition: changes[verb].complete(nodes),
+    condition: completions[verb](nodes),
     wanted: `the membership change of ${nodes.join(", ")}`,
     limitMs,
     deadlineMs: roundDeadlineMs,
+    report: env.report,
   }, env);
   const outcome = success(gathered === null ? stdout : memberNamesOf(gathered).inText(stdout));
   if (failed !== null) return withFailure(outcome, failed);
-  if (change.isStep) return outcome;
   return success(`${outcome.stdout}Complete after ${(tookMs / 1000).toFixed(1)} s\n`);
-}
-
-/** Only the options that were given are sent to the agent. */
-function paramsOf({ nodes, alone, primary, ignoreManagers, replaced }: ChangeRequest) {
-  return {
-    nodes,
-    ...replaced && { replaced },
-    ...alone && { alone },
-    ...primary !== undefined && { primary },
-    ...ignoreManagers && { ignoreManagers },
-  };
-}
-
-/** The local agent bootstraps the cluster or forwards the request to the leader. */
-export async function changeCluster(
-  cluster: Cluster,
-  verb: ChangeVerb,
-  request: ChangeRequest,
-  following: Pick<SlowCall<"cluster.add">, "limitMs" | "clock" | "report"> = {},
-): Promise<Outcome> {
-  const { nodes, deadlineMs } = request;
-  const { method, cannot, next } = changes[verb];
-  const params = paramsOf(request);
-  const answer = method === "cluster.add"
-    ? await callSlow(cluster, cluster.local, { method, params, deadlineMs, ...following })
-    : await callPeer(cluster, cluster.local, { method, params, deadlineMs });
-  if ("ok" in answer) return printReport(answer.ok);
-  if (isUnreachable(answer.failed)) {
-    throw callError(cluster.local, answer.failed);
-  }
-  const quoted = nodes.map((node) => `"${node}"`).join(", ");
-  const { message } = answer.failed;
-  const reasons = reasonsOf(answer.failed);
-  if (isError(answer.failed, "busy") || isError(answer.failed, "timeout")) {
-    throw new CommandError(`Cannot ${cannot(quoted)} yet`, {
-      next: "retry later, or wait longer with --timeout SECONDS",
-      details: [message],
-    });
-  }
-  if (reasons.length < 2) throw new CommandError(`Cannot ${cannot(quoted)}: ${message}`, { next });
-  const above = `Nothing was changed: see the ${reasons.length} reasons above`;
-  throw new CommandError(`Cannot ${cannot(quoted)}: ${above}`, {
-    next,
-    details: reasons.map((reason) => `- ${reason}`),
-  });
 }
 
 /** `--dry-run`: the existing replication and the planned changes. Ends with exit code 1 if the command would be refused. */

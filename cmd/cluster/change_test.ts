@@ -6,12 +6,23 @@ import {
   statusOf,
 } from "../../tests/fakes/cluster.ts";
 import { exitCodes } from "../exit.ts";
-import { changeCluster } from "./change.ts";
+import { changeMembers, type ChangeVerb } from "../../procedures/change_members.ts";
+import { printReport } from "../calls/request.ts";
+import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { contextOf, runLine } from "../../tests/fakes/commands.ts";
-import type { Setup } from "../ports.ts";
+import type { Cluster, Setup } from "../ports.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 const deadlineMs = 1500;
+
+async function changeCluster(
+  cluster: Cluster,
+  verb: ChangeVerb,
+  request: { readonly nodes: readonly string[]; readonly deadlineMs: number },
+) {
+  const env = createFakeEnvironment();
+  return printReport(await changeMembers(cluster, verb, { ...request, limitMs: 60_000 }, env));
+}
 
 function healthy(): Record<string, FakeNode> {
   return Object.fromEntries(guideNodes.map((id) => [id, { kind: "up", status: statusOf(id) }]));

@@ -139,6 +139,7 @@ async function showStatus(
     wanted: wait ? "a healthy cluster" : "a writable primary",
     limitMs: waitMs(context),
     deadlineMs: roundDeadlineMs,
+    report: context.env.report,
   }, context.env);
   const outcome = gathered === null ? success("") : render(statusOutput(gathered), context);
   return withFailure(outcome, failed);

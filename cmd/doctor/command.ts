@@ -216,18 +216,20 @@ export async function applyFixes(
   if (lines.length + statements.length + paths.length === 0 && appArmor === null) return false;
   appArmor?.announce();
   if (brief) {
-    if (lines.length > 0) env.report(`Writing ${plural(lines.length, "setting")} to ${ownFile}`);
-    if (statements.length > 0) {
-      env.report(`Persisting ${plural(statements.length, "MySQL variable")}`);
-    }
+    const changes = [
+      ...lines.length > 0 ? [`${plural(lines.length, "setting")} to ${ownFile}`] : [],
+      ...statements.length > 0 ? [plural(statements.length, "persisted MySQL variable")] : [],
+      ...paths,
+    ];
+    if (changes.length > 0) env.report(`Writing ${changes.join(", ")}`);
   } else {
     if (lines.length > 0) env.report(`New in ${ownFile}, for the next start of MySQL:`);
     for (const { name, value } of lines) env.report(`  ${name} = ${value}`);
     if (statements.length > 0) env.report("Statements for the running MySQL:");
     for (const sql of statements) env.report(`  ${sql}`);
+    if (paths.length > 0) env.report("Files to install, followed by systemctl daemon-reload:");
+    for (const path of paths) env.report(`  ${path}`);
   }
-  if (paths.length > 0) env.report("Files to install, followed by systemctl daemon-reload:");
-  for (const path of paths) env.report(`  ${path}`);
   if (!yes) {
     const next = "pass --yes to confirm, which also creates the objects that members lack, or " +
       "list the findings with xenon doctor";

@@ -1,6 +1,6 @@
 /** Asks for the token and the MySQL login with which `xenon join` configures a new host. */
 import { configureHost, sameToken, type Settings } from "../../procedures/join/configure.ts";
-import type { JoinProgress } from "../../procedures/join/progress.ts";
+import type { JoinProgress } from "../../procedures/join/ports.ts";
 import { type JoinToken, parseToken } from "../../agent/operations/join/exchange.ts";
 import { CommandError } from "../exit.ts";
 import { tolerateCarrierLoss } from "../init/carrier.ts";
@@ -34,9 +34,6 @@ export async function configureFromToken(context: NewHostContext): Promise<void>
     requireOwnLogin: () => requireOwnLogin(context),
   });
   await tolerateCarrierLoss(own, context);
-  if (!request.witness) {
-    env.report("my.cnf is not copied: xenon doctor lists the variables that differ");
-  }
 }
 
 async function readToken(

@@ -1,4 +1,4 @@
-/** Connects the join procedure to this host, the terminal and the other commands. */
+/** Connects the join procedure to this host and the terminal. */
 import type { FoundConfig } from "../../agent/config/config.ts";
 import { displayName } from "../../agent/config/config_schema.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
@@ -9,20 +9,16 @@ import type {
   Host,
   Joining,
   JoinLimits,
+  JoinProgress,
   JoinQuestion,
   LocalSystem,
-  SharedSteps,
+  Operator,
 } from "../../procedures/join/ports.ts";
-import type { JoinProgress } from "../../procedures/join/progress.ts";
 import type { Cluster } from "../../agent/transport/rpc/agents.ts";
-import { MemberNames } from "../../lib/member_names.ts";
 import { setUpAdministrator } from "../../mysql/accounts/local_setup.ts";
 import { changeDeadlineMs, waitMs, workDeadlineMs } from "../calls/connect.ts";
-import { gatherMemberNames } from "../calls/host_names.ts";
-import { applyChange, type ChangeVerb } from "../cluster/change.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { applyFixes } from "../doctor/command.ts";
-import { CommandError } from "../exit.ts";
 import { followJob } from "../jobs.ts";
 import { findConfig, readConfig, readDetailedConfig } from "../lookup.ts";
 import type { CommandContext, CommonOptions } from "../ports.ts";
@@ -50,14 +46,16 @@ export function joinLimits(options: CommonOptions): JoinLimits {
     probeMs: options.timeoutMs ?? defaultProbeMs,
     callMs: changeDeadlineMs(options),
     startMs: waitMs(options),
+    workMs: workDeadlineMs(options),
   };
 }
 
 export function hostPorts(context: HostContext): Host {
+  const { env } = context;
   return {
     ...joinObserver(context),
     cluster: context.cluster,
-    clock: context.env,
+    clock: { now: () => env.now(), sleep: (ms) => env.sleep(ms), date: () => env.date() },
     limits: joinLimits(context),
     system: localSystem(context),
   };
@@ -68,41 +66,38 @@ export function joinPorts(
   request: JoinRequest,
   progress: JoinProgress,
 ): Joining {
-  const yes = request.yes === true;
-  let names = new MemberNames();
-  const learnNames = async (through: Cluster) => {
-    names = await gatherMemberNames(through);
-  };
+  // The account with which the join began may no longer work once the cluster's has replaced it.
+  let { settings } = context;
+  const onWritten = (text: string) => void (settings = readConfig({ ...context.found, text }));
   return {
     ...hostPorts(context),
-    ...joinObserver(context, () => names),
+    system: localSystem(context, () => settings),
     request,
     progress,
     settings: readDetailedConfig(context.found),
-    login: agentLogin(context),
-    steps: sharedSteps(context, yes, learnNames),
-    confirm: (question) => yes ? Promise.resolve() : confirm(context, question),
+    login: agentLogin(context, onWritten),
+    operator: operator(context, request.yes === true),
   };
 }
 
-function localSystem(context: HostContext): LocalSystem {
-  const { services, settings, found } = context;
+function localSystem(context: HostContext, settings = () => context.settings): LocalSystem {
+  const { services, found } = context;
   let installed: Promise<boolean> | undefined;
   return {
     configPath: found.path,
     installAgent: () => installed ??= installAgent(context),
     async readReplication() {
       const { replication = readNodeReplication } = await services.openDoctor();
-      return await replication(settings);
+      return await replication(settings());
     },
-    readFacts: async () => await (await services.openDoctor()).readHost(settings),
+    readFacts: async () => await (await services.openDoctor()).readHost(settings()),
     checkFiles: () => services.checkFiles(found),
     async applyFixes(facts, findings) {
       const doctor = await services.openDoctor();
       const checked = { facts, findings, configPath: found.path };
       return await applyFixes(checked, { yes: true, brief: true }, { ...context, doctor });
     },
-    execute: async (sql) => await (await services.openDoctor()).execute(settings, sql),
+    execute: async (sql) => await (await services.openDoctor()).execute(settings(), sql),
   };
 }
 
@@ -110,15 +105,17 @@ async function installAgent({ env, services, found }: HostContext): Promise<bool
   const installation = await (await services.openDoctor()).planSetup?.(found.path);
   if (!installation) return false;
   const { paths, warnings } = installation;
-  if (paths.length > 0) env.report("Installing these files:");
-  for (const path of paths) env.report(`  ${path}`);
+  if (paths.length > 0) env.report(`Installing ${paths.join(", ")}`);
   for (const warning of [...warnings, ...await installation.apply()]) {
     env.report(`Warning: ${warning}`);
   }
   return true;
 }
 
-function agentLogin({ env, services, settings, found }: HostContext): AgentLogin {
+function agentLogin(
+  { env, services, settings, found }: HostContext,
+  onWritten: (text: string) => void,
+): AgentLogin {
   return {
     readPassword: (path) => env.readSecret({ kind: "file", path }, "mysql.passwd-file"),
     async createAccount(user, password, text) {
@@ -128,60 +125,46 @@ function agentLogin({ env, services, settings, found }: HostContext): AgentLogin
       const trial = await connectAsAgent(readConfig({ ...found, text }), {});
       await trial.close();
     },
-    writeConfig: (text) => services.writePrivate(found.path, text, { replace: true }),
+    async writeConfig(text) {
+      await services.writePrivate(found.path, text, { replace: true });
+      onWritten(text);
+    },
   };
 }
 
-function sharedSteps(
-  context: HostContext,
-  yes: boolean,
-  onMembersChanged: (through: Cluster) => Promise<void>,
-): SharedSteps {
-  const { cluster, format } = context;
+/** `xenon jobs follow` still shows these lines of a rebuild. */
+const routineLine = /^(Donor: |(Stopped|Started) MySQL$|MySQL is already|Copied |This node was)/;
+
+function operator(context: HostContext, yes: boolean): Operator {
+  const { cluster, format, services, env } = context;
   return {
-    async changeMembers(local, verb, nodes) {
-      const through = { ...cluster, local };
-      await changeAndWait(context, through, verb, nodes);
-      await onMembersChanged(through);
-    },
-    async followJob(number) {
-      const deadlineMs = changeDeadlineMs(context);
-      const quiet = format !== undefined;
-      await followJob(cluster, { number, context, deadlineMs, quiet });
+    confirm: (question) => yes ? Promise.resolve() : confirm(context, question),
+    async followJob(number, { quiet }) {
+      await followJob(cluster, {
+        number,
+        context,
+        deadlineMs: changeDeadlineMs(context),
+        quiet: quiet || format !== undefined,
+        hides: routineLine,
+        hidesProgress: !(await services.openSetup()).interactive,
+      });
     },
     offerVariables: (joined) => offerVariables(context, { joined, yes }),
     async askToContinueAlone() {
-      const { interactive, ask } = await context.services.openSetup();
+      const { interactive, ask } = await services.openSetup();
       if (yes || !interactive) return false;
+      minimumChoices.forEach((line) => env.report(line));
       const answer = await ask("Let one server continue alone? (yes/no)").catch(() => "");
       return /^y(es)?$/i.test(answer);
     },
   };
 }
 
-async function changeAndWait(
-  context: CommandContext,
-  through: Cluster,
-  verb: ChangeVerb,
-  nodes: readonly string[],
-): Promise<void> {
-  // A new replica may have to apply everything that was written during its copy.
-  const change = {
-    verb,
-    nodes,
-    wait: true,
-    isStep: true,
-    replaced: verb === "remove",
-    limitMs: workDeadlineMs(context),
-  };
-  const { code, stdout, stderr } = await applyChange(through, change, context);
-  context.env.report(stdout.trimEnd());
-  if (code === 0) return;
-  throw new CommandError("This host has not finished joining", {
-    details: [stderr],
-    next: "repeat xenon join",
-  });
-}
+const minimumChoices = [
+  "With two servers and a witness, min-acknowledgements decides what happens while one server is down:",
+  "  1 (default)  Writes wait for it. Every write is on two servers.",
+  "  0            The other continues alone. If its disk fails too, the writes of that time are lost.",
+];
 
 function confirm(context: HostContext, question: JoinQuestion): Promise<void> {
   if (question.kind === "adopt") {

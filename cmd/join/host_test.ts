@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { prepareHost } from "../../procedures/join/host.ts";
-import { checkNewServer, needsRestart } from "../../procedures/join/new_server.ts";
+import { checkNewServer, needsRestart, prepareHost } from "../../procedures/join/host.ts";
 import type { HostFacts, OptionFiles } from "../../agent/diagnosis/checks/host_facts.ts";
 import { stopHookPath } from "../../agent/diagnosis/checks/stop_hook.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";

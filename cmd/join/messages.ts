@@ -1,11 +1,12 @@
 /** What `xenon join` and `xenon init --invite` print. */
 import { describe } from "../../agent/diagnosis/registry/finding.ts";
-import type { JoinEvent } from "../../procedures/join/events.ts";
+import type { JoinEvent } from "../../procedures/join/ports.ts";
 import type { JoinResult } from "../../procedures/join/join.ts";
 import type { Observer } from "../../procedures/ports.ts";
 import { unknownToBalancers } from "../../agent/diagnosis/checks/balancers.ts";
-import { oneLine } from "../../agent/diagnosis/cluster/text.ts";
-import { MemberNames } from "../../lib/member_names.ts";
+import { joinLines, oneLine } from "../../agent/diagnosis/cluster/text.ts";
+import type { JoinStep } from "../../agent/diagnosis/cluster/join_facts.ts";
+import type { MemberNames } from "../../lib/member_names.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";
 
@@ -20,63 +21,85 @@ function describeJoinEvent(event: JoinEvent): readonly string[] {
         `Warning: the cluster uses the account "${event.shared}", and a copy of the data replaces ` +
         `this server's accounts: make sure that "${event.own}" exists on the primary too`,
       ];
-    case "account_created":
-      return [`Set up ${event.account} in MySQL with the password that the cluster uses`];
-    case "login_replaced":
-      return [`The agent uses that account instead of "${event.previous}"`];
+    case "account_created": {
+      const instead = event.previous ? `. The agent uses it instead of "${event.previous}"` : "";
+      return [`Set up ${event.account} in MySQL with the cluster's password${instead}`];
+    }
     case "restarting_server":
       return ["Restarting MySQL with these settings"];
     case "restored_server_writable":
       return ["The restored server accepts writes. They are archived once the cluster has started"];
-    case "agent_started":
-      return ["Started the agent, and enabled it at boot"];
     case "finding":
       return [`Warning: ${describe(event.finding)}`];
     case "file_warning":
       return [`Warning: ${event.message}`];
-    case "wait_count":
-      return [event.message];
+    case "report":
+      return [oneLine(event.message)];
     case "adoption_planned":
       return event.report;
-    case "minimum_explained":
-      return [
-        "With two servers and a witness, min-acknowledgements decides what happens while one server is down:",
-        "  1 (default)  Writes wait for it. Every write is on two servers.",
-        "  0            The other continues alone. If its disk fails too, the writes of that time are lost.",
-      ];
     case "minimum_kept":
-      return [`The setting was not changed. To choose 0, run: ${event.command}`];
+      return [`Writes wait while a server is down. To let the other continue: ${event.command}`];
     case "minimum_set":
       return [`Set min-acknowledgements = ${event.minimum} on ${event.nodes.join(", ")}`];
-    case "replaced":
-      return [`Replaced ${event.node}`];
-    case "unit_changed":
-      return [`On ${event.node}, only the agent starts MySQL from now on`];
     case "unknown_to_balancers":
       return [`Warning: ${oneLine(describe(unknownToBalancers(event.node, event.balancers)))}`];
   }
 }
 
-/** `names` is called for each event, because a new host learns the names while it joins. */
-export function joinObserver(
-  { env }: CommandContext,
-  names = () => new MemberNames(),
-): Observer<JoinEvent> {
+export function joinObserver({ env }: CommandContext): Observer<JoinEvent> {
+  return { notify: (event) => describeJoinEvent(event).forEach((line) => env.report(line)) };
+}
+
+export function joinOutput(result: JoinResult, names: MemberNames): Output {
+  const { node, changed, waitingFor } = result;
+  const state = waitingFor.length > 0 ? "waiting" : "member";
   return {
-    notify: (event) => describeJoinEvent(event).forEach((line) => env.report(names().inText(line))),
+    text: `${names.inText(describeResult(result))}\n`,
+    table: { header: ["Node", "State", "Changed"], rows: [[node, state, String(changed)]] },
+    value: { changed, node, state, waitingFor },
   };
 }
 
-export function joinOutput({ node, changed, waitingFor }: JoinResult, names: MemberNames): Output {
-  const state = waitingFor.length > 0 ? "waiting" : "member";
-  const text = state === "waiting"
-    ? `${node} is ready. The cluster starts when xenon join has run on ${waitingFor.join(", ")}\n` +
-      "If it has run there, that host's agent or MySQL did not respond in time: repeat xenon join\n" +
-      "To change that list, repeat xenon init --invite on the first host, and then xenon join"
-    : `${node} is a member${changed ? "" : " already; nothing was changed"}`;
+function describeResult({ node, changed, waitingFor, replaced, units }: JoinResult): string {
+  if (waitingFor.length > 0) {
+    const hosts = waitingFor.join(", ");
+    return `${node} is ready. The cluster starts when xenon join has run on ${hosts}`;
+  }
+  if (!changed) return `${node} is a member already; nothing was changed`;
+  const place = replaced === undefined || replaced === node ? "" : ` in place of ${replaced}`;
+  const starts = units.length === 0 ? "" : `. Only the agent starts MySQL on ${units.join(", ")}`;
+  return `${node} is a member${place}${starts}`;
+}
+
+/** Null for the steps that change nothing. */
+function describeStep(step: JoinStep): string | null {
+  switch (step.kind) {
+    case "prepare":
+      return "set up MySQL and this host, where that is needed";
+    case "startAgent":
+      return "start the agent and enable it at boot, where that is needed";
+    case "suspend":
+      return "suspend the writes, which are waiting for a replica, until this host acknowledges";
+    case "remove":
+      return `remove the member ${step.node}`;
+    case "copy":
+      return "copy the data, which replaces that of this server";
+    case "add":
+      return `add this host as ${step.idle ? "an idle member" : "a voter"}`;
+    case "form":
+      return "start the cluster, if every invited host is ready";
+    case "finish":
+      return "let only the agent start MySQL, where that is needed";
+    default:
+      return null;
+  }
+}
+
+export function dryRunOutput(node: string, plan: readonly JoinStep[]): Output {
+  const steps = plan.flatMap((step) => describeStep(step) ?? []);
   return {
-    text: `${names.inText(text)}\n`,
-    table: { header: ["Node", "State", "Changed"], rows: [[node, state, String(changed)]] },
-    value: { changed, node, state, waitingFor },
+    text: joinLines([...steps.map((step) => `Would ${step}`), "Dry run: nothing was changed"]),
+    table: { header: ["Step"], rows: steps.map((step) => [step]) },
+    value: { changed: false, node, steps },
   };
 }

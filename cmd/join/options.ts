@@ -36,7 +36,7 @@ function parseMinimum(text: string): number {
 export function joinOptions(line: CommandLine) {
   const own = line
     .option("--token-file <file>", "File with the token, mode 0600; default: a prompt or stdin")
-    // planReplacement resolves a host name, once this host has a configuration.
+    // The procedure resolves a host name, once this host has a configuration.
     .option(
       "--replace <node>",
       "Take the place of this dead or reinstalled member",
@@ -54,6 +54,7 @@ export function joinOptions(line: CommandLine) {
     )
     .option("--interface <name>", "Interface for the virtual IP; by default that of this address")
     .option("--discard-data", "Replace this server's data with the cluster's")
+    .option("--dry-run", "Run the checks and list the remaining steps; needs a configuration")
     .option(
       "--yes",
       "Confirm the adoption of running servers, the cluster's hooks and the primary's variables",

@@ -1,10 +1,7 @@
 /** Stores the progress of `xenon join` beside the configuration. */
 import { dirname } from "node:path";
-import {
-  type JoinProgress,
-  type JoinState,
-  joinStateSchema,
-} from "../../procedures/join/progress.ts";
+import { type JoinState, joinStateSchema } from "../../agent/schemas/join.ts";
+import type { JoinProgress } from "../../procedures/join/ports.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import { parseJson } from "../../lib/json.ts";
 import { CommandError } from "../exit.ts";

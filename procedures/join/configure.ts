@@ -18,9 +18,8 @@ import {
 import { inheritedFiles, isInherited } from "../../agent/operations/join/grant.ts";
 import { HandshakeError } from "../../agent/transport/http/transport.ts";
 import type { Observer, PrivateFiles, ProcedureClock } from "../ports.ts";
-import type { JoinEvent } from "./events.ts";
-import type { JoinGoal, Joining } from "./ports.ts";
-import type { JoinProgress } from "./progress.ts";
+import type { JoinGoal } from "../../agent/diagnosis/cluster/join_facts.ts";
+import type { JoinEvent, Joining, JoinProgress } from "./ports.ts";
 
 export type Settings = Record<string, TomlValue>;
 
@@ -70,7 +69,11 @@ export async function configureHost(
     ...vip && { "vip.interface": request.interface ?? own.interface },
     "server.endpoint": token.node,
   });
-  await progress.update({ contacts: [token.issuer, ...grant.members], prepared: false });
+  // An earlier join of this host may have left its progress.
+  const earlier = { replace: undefined, idle: undefined, founders: undefined };
+  const noCopy = { copyAfter: undefined, copied: undefined };
+  const contacts = [token.issuer, ...grant.members];
+  await progress.update({ ...earlier, ...noCopy, contacts, prepared: false });
   await files.write(path, text, { replace: false });
   await progress.update({ privateKey: undefined });
   notify({ kind: "configured", path, node: token.node, issuer: token.issuer });
@@ -214,9 +217,8 @@ export async function useClusterLogin(joining: Joining): Promise<void> {
   }
   await joining.login.writeConfig(text);
   await progress.update({ login: undefined });
-  notify({ kind: "account_created", account });
   const previous = settings.config.mysql.admin;
-  if (previous !== login.user) notify({ kind: "login_replaced", previous });
+  notify({ kind: "account_created", account, ...previous !== login.user && { previous } });
 }
 
 function render(settings: Settings): string {

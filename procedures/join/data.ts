@@ -1,96 +1,130 @@
-/** Decides whether a joining server keeps its data or gets a copy, and runs that copy. */
+/** Compares a joining server's data with the cluster's, and runs the copy and its dry run. */
 import { chooseDonor } from "../../backup/physical/donor.ts";
-import { contains, parse } from "../../mysql/gtid.ts";
 import { callEach } from "../../agent/transport/rpc/calls.ts";
 import { encodeSubmitParams } from "../../agent/schemas/jobs.ts";
+import { gtidPositions, position } from "../../agent/schemas/positions.ts";
 import type { NodeReplication } from "../../agent/schemas/replication.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { candidateOf } from "../../agent/diagnosis/cluster/donor_candidate.ts";
 import type { Gathered } from "../../agent/diagnosis/cluster/gather.ts";
+import { dataOfMember, type OwnData } from "../../agent/diagnosis/cluster/join_facts.ts";
 import { topologyOf } from "../../agent/diagnosis/cluster/topology.ts";
-import { askJobs, valuesIn } from "../calls.ts";
+import { askJobs, refuseOtherVersions, valuesIn } from "../calls.ts";
 import type { Host, Joining } from "./ports.ts";
+
+const { union, subtract, ofOrigin } = gtidPositions;
+
+type Server = NonNullable<NodeReplication["server"]>;
 
 /** Omits the nodes that do not respond. */
 export async function readServers(host: Host, ids: readonly string[]) {
   const deadlineMs = host.limits.callMs;
   const call = { method: "node.replication", params: {}, deadlineMs } as const;
-  return valuesIn(await callEach(host.cluster, ids, call));
+  const results = await callEach(host.cluster, ids, call);
+  refuseOtherVersions(results);
+  return valuesIn(results);
 }
 
 export function isEmptyServer(node: NodeReplication): boolean {
   return topologyOf([node]).servers[0]?.empty === true;
 }
 
-/** `source` is the primary or, before there is a cluster, the issuer. Throws if the data is unrelated. */
-export function needsCopy(own: NodeReplication, source: NodeReplication, discard = false): boolean {
+/** `source` is the primary or, before there is a cluster, the issuer. It must be read after `own`. */
+export function compareData(
+  own: NodeReplication,
+  source: NodeReplication | undefined,
+  { status, hasCluster }: { readonly status: NodeStatus | null; readonly hasCluster: boolean },
+): OwnData {
   const { server } = own;
-  if (server === null) return false;
-  if (discard && server.readers.length > 0) {
-    throw new Refusal("Cannot discard the data of this server, because it has replicas", {
-      next: "check that this is the right host; to keep the data, omit --discard-data",
-    });
+  if (!source?.server) return { kind: "uncompared", detail: source?.error || "no server responds" };
+  if (own.witness) return { kind: "usable" };
+  if (server === null) {
+    const isStopped = status !== null && status.mysqld.running !== "RUNNING";
+    return { kind: isStopped ? "stopped" : "unreadable", detail: own.error };
   }
-  if (discard || isEmptyServer(own) && !isEmptyServer(source)) {
-    if (source.server?.gtidMode === "ON") return true;
-    throw new Refusal(
-      `${source.id} does not use GTIDs, so a copy would miss its later writes`,
-      {
-        next:
-          "run xenon cluster add NODES --enable-gtid on the existing servers (for one server, " +
-          "with --alone), and then repeat xenon join",
-      },
-    );
+  const traits = {
+    hasReplicas: server.readers.length > 0,
+    sourceLacksGtids: source.server.gtidMode !== "ON",
+  };
+  const purged = hasCluster ? subtract(position(source.server.gtidPurged), held(server)) : "";
+  if (isEmptyServer(own)) {
+    return { kind: isEmptyServer(source) ? "usable" : "empty", detail: purged, ...traits };
   }
-  if (isEmptyServer(own)) return false;
-  // `cluster add` examines a server that takes part in replication.
-  if (server.channels.length + server.readers.length > 0) return false;
-  const known = contains(parse(source.server?.gtidExecuted ?? ""), parse(server.gtidExecuted));
-  if (known && server.gtidExecuted !== "") return false;
-  const what = server.hasData ? "data" : `transactions (${server.gtidExecuted})`;
-  throw new Refusal(`MySQL on this host has ${what} that did not come from ${source.id}`, {
-    next: "the data is unchanged; to replace it, run xenon join --discard-data",
-  });
+  const former = status?.cluster ? status : null;
+  const known = former && dataOfMember(former);
+  if (known?.kind === "foreign") return { ...known, ...traits };
+  // `cluster add` examines a new server that takes part in replication.
+  if (former !== null || server.channels.length + server.readers.length === 0) {
+    const detail = subtract(extraOver(server, source.server), position(former?.errant ?? ""));
+    const lacksGtids = server.gtidExecuted === "" && server.hasData;
+    if (detail !== "" || lacksGtids) return { kind: "foreign", detail, ...traits };
+  }
+  const isOutdated = purged !== "" || known?.kind === "outdated";
+  return { kind: isOutdated ? "outdated" : "usable", detail: purged, ...traits };
 }
 
-/** Starts a rebuild, or follows the one that an interrupted command has started. */
-export async function copyData(
-  host: Pick<Joining, "cluster" | "limits" | "steps">,
-  members: Gathered,
-  { after, force }: {
-    /** A rebuild that started after this time belongs to this join. */
-    readonly after: number;
-    readonly force: boolean;
-  },
-) {
-  const { cluster, steps } = host;
-  const deadlineMs = host.limits.callMs;
-  // A job's start time has whole seconds.
+/** Executed, received, or about to commit. */
+function held({ gtidExecuted, gtidOwned, channels }: Server) {
+  return [gtidExecuted, gtidOwned, ...channels.map(({ retrieved }) => retrieved)]
+    .map(position).reduce(union);
+}
+
+/** A running receiver can have commits that the primary does not list yet. */
+function extraOver(own: Server, source: Server) {
+  const extra = subtract(position(own.gtidExecuted), held(source));
+  const receives = own.channels.some(({ receiver }) => receiver === "running");
+  return receives ? subtract(extra, ofOrigin(extra, source.serverUuid)) : extra;
+}
+
+type Copying = Pick<Joining, "cluster" | "limits" | "operator" | "request">;
+
+/** Starts a rebuild, or follows the one that an interrupted command has started after `after`. */
+export async function copyData(host: Copying, members: Gathered, after: number): Promise<void> {
+  // A job's start time has whole seconds, and a dry run has no step.
   const since = after - after % 1_000;
-  const list = async () =>
-    (await askJobs(cluster, { method: "jobs.list", params: {}, deadlineMs })).jobs;
-  const earlier = (await list()).find(({ kind, startedAt }) =>
-    kind === "rebuild" && Date.parse(startedAt) >= since
+  const earlier = (await listJobs(host)).find(({ kind, step, startedAt }) =>
+    kind === "rebuild" && step !== "" && Date.parse(startedAt) >= since
   );
   if (earlier?.state === "done") return;
-  const from = donorOf(members, cluster.local);
-  const request = { from, method: "auto", force, dryRun: false, joining: true };
-  const params = encodeSubmitParams("rebuild", request);
-  const { number } = earlier?.state === "running"
-    ? earlier
-    : await askJobs(cluster, { method: "jobs.submit", params, deadlineMs });
-  await steps.followJob(number);
-  const job = (await list()).find((candidate) => candidate.number === number);
-  if (job?.state === "done") return;
-  const state = job?.state === "running" ? "is still running" : `failed: ${job?.message}`;
-  throw new Refusal(`This host has not joined yet, because the copy of the data ${state}`, {
+  const number = earlier?.state === "running" ? earlier.number : await submit(host, members, false);
+  const failure = await follow(host, number, { quiet: false });
+  if (failure === null) return;
+  throw new Refusal(`This host has not joined yet, because the copy of the data ${failure}`, {
     next: `see xenon jobs follow ${number}, and repeat xenon join`,
   });
 }
 
-/** If no member qualifies, the rebuild reports why. */
-function donorOf({ nodes, view }: Gathered, self: string): string {
+/** Throws if the rebuild would be refused. */
+export async function checkCopy(host: Copying, members: Gathered): Promise<void> {
+  const failure = await follow(host, await submit(host, members, true), { quiet: true });
+  if (failure === null) return;
+  throw new Refusal(`The check before the copy of the data ${failure}`, {
+    next: "correct that, and repeat xenon join, whose option for --force is --discard-data",
+  });
+}
+
+async function listJobs({ cluster, limits }: Copying) {
+  const call = { method: "jobs.list", params: {}, deadlineMs: limits.callMs } as const;
+  return (await askJobs(cluster, call)).jobs;
+}
+
+async function submit(host: Copying, { nodes, view }: Gathered, dryRun: boolean): Promise<number> {
+  const { cluster, limits, request: { discardData: force = false } } = host;
   const candidates = nodes.map((node) => candidateOf(node.id, "ok" in node ? node.ok : null));
-  const choice = chooseDonor(candidates, { self, from: null });
-  return choice.kind === "donor" ? choice.donor.id : view.id;
+  const choice = chooseDonor(candidates, { self: cluster.local, from: null });
+  // If no member qualifies, the rebuild reports why.
+  const from = choice.kind === "donor" ? choice.donor.id : view.id;
+  const request = { from, method: "auto", force, dryRun, joining: true };
+  const params = encodeSubmitParams("rebuild", request);
+  return (await askJobs(cluster, { method: "jobs.submit", params, deadlineMs: limits.callMs }))
+    .number;
+}
+
+/** Returns how the job has failed; null if it has not. */
+async function follow(host: Copying, number: number, how: { readonly quiet: boolean }) {
+  await host.operator.followJob(number, how);
+  const job = (await listJobs(host)).find((candidate) => candidate.number === number);
+  if (job?.state === "done") return null;
+  return job?.state === "running" ? "is still running" : `failed: ${job?.message}`;
 }

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import type { NodeReplication } from "../../agent/schemas/replication.ts";
-import { copyData, needsCopy } from "./data.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
+import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
+import { compareData, copyData } from "./data.ts";
 
 const [theirs, ours] = ["1", "2"].map((digit) => `${digit.repeat(8)}-0000-0000-0000-000000000000`);
 
@@ -11,6 +13,7 @@ function node(changes: Readonly<Record<string, unknown>> = {}): NodeReplication 
     gtidMode: "ON",
     gtidExecuted: "",
     gtidOwned: "",
+    gtidPurged: "",
     channels: [],
     readers: [],
   };
@@ -19,39 +22,60 @@ function node(changes: Readonly<Record<string, unknown>> = {}): NodeReplication 
 
 const primary = node({ hasData: true, gtidExecuted: `${theirs}:1-9` });
 
-Deno.test("only an empty server gets a copy without being asked", () => {
-  assert.equal(needsCopy(node(), primary), true);
-  assert.equal(needsCopy(node(), node()), false);
-  assert.equal(needsCopy(node({ hasData: true, channels: [{}] }), primary), false);
-  assert.equal(needsCopy(node({ hasData: true, gtidExecuted: `${theirs}:1-4` }), primary), false);
+function compare(own: NodeReplication, source = primary, status: NodeStatus | null = null) {
+  return compareData(own, source, { status, hasCluster: true }).kind;
+}
+
+Deno.test("a server is empty, can catch up, or has data of its own", () => {
+  assert.equal(compare(node()), "empty");
+  assert.equal(compare(node(), node()), "usable");
+  assert.equal(compare(node({ hasData: true, gtidExecuted: `${theirs}:1-4` })), "usable");
+  assert.equal(compare(node({ hasData: true })), "foreign");
+  assert.equal(compare(node({ gtidExecuted: `${ours}:1` })), "foreign");
 });
 
-Deno.test("unrelated data is replaced only on request, and never on a source of replicas", () => {
-  for (const own of [node({ hasData: true }), node({ gtidExecuted: `${ours}:1` })]) {
-    assert.throws(() => needsCopy(own, primary), /did not come from/);
-    assert.equal(needsCopy(own, primary, true), true);
-  }
-  assert.throws(() => needsCopy(node({ readers: [{}] }), primary, true), /has replicas/);
+Deno.test("a server is outdated if it has not received what the primary has purged", () => {
+  const purged = node({
+    hasData: true,
+    gtidExecuted: `${theirs}:1-9`,
+    gtidPurged: `${theirs}:1-6`,
+  });
+  const old = { hasData: true, gtidExecuted: `${theirs}:1-4` };
+  assert.equal(compare(node(old), purged), "outdated");
+  assert.equal(
+    compare(node({ ...old, channels: [{ retrieved: `${theirs}:5-6` }] }), purged),
+    "usable",
+  );
 });
 
-Deno.test("a server without GTIDs is not copied", () => {
-  assert.throws(() => needsCopy(node(), node({ hasData: true, gtidMode: "OFF" })), /not use GTIDs/);
+Deno.test("a replica's extra transactions count only on a former member, unless they are errant", () => {
+  const replica = node({ gtidExecuted: `${theirs}:1-9,${ours}:1`, channels: [{ retrieved: "" }] });
+  const [id = ""] = guideNodes;
+  assert.equal(compare(replica), "usable");
+  assert.equal(compare(replica, primary, statusOf(id)), "foreign");
+  assert.equal(compare(replica, primary, statusOf(id, { errant: `${ours}:1` })), "usable");
 });
 
 Deno.test("a copy that starts in the second of its request counts, also for a repeated join", async () => {
   const startedAt = "2026-07-31 15:58:00";
-  const result = { state: "done", step: "", word: "NONE", sentence: "", progress: null };
+  const result = { state: "done", step: "S18", word: "NONE", sentence: "", progress: null };
   const job = { number: 1, kind: "rebuild", startedAt, endedAt: startedAt, ...result };
-  const jobs: unknown[] = [];
+  const dryRun = { ...job, number: 2, step: "" };
+  const jobs: unknown[] = [dryRun];
   const call = (_: string, { method }: { method: string }) => {
     if (method === "jobs.submit") jobs.push(job);
     return Promise.resolve({ ok: { number: 1, jobs, job, from: 0, lines: [] } });
   };
-  const steps = { followJob: () => Promise.resolve() };
-  const host = { cluster: { local: "a:1", call }, limits: { callMs: 1_000 }, steps };
+  const operator = { followJob: () => Promise.resolve() };
+  const host = {
+    cluster: { local: "a:1", call },
+    limits: { callMs: 1_000 },
+    operator,
+    request: {},
+  };
   const members = { nodes: [], view: { id: "b:1" } };
-  const copy = { after: Date.parse(startedAt) + 500, force: false };
+  const copy = Date.parse(startedAt) + 500;
   await copyData(host as never, members as never, copy);
   await copyData(host as never, members as never, copy);
-  assert.equal(jobs.length, 1);
+  assert.equal(jobs.length, 2);
 });

@@ -9,7 +9,9 @@ import type { NodeReplication } from "../../agent/schemas/replication.ts";
 import { checkHost } from "../../agent/diagnosis/checks/host.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { observedFindings } from "../observed_findings.ts";
-import { checkNewServer, needsRestart } from "./new_server.ts";
+import type { HostFacts } from "../../agent/diagnosis/checks/host_facts.ts";
+import { isSameValue, remedyFor } from "../../agent/diagnosis/checks/variables.ts";
+import { sha256 } from "../../agent/credentials/hashes.ts";
 import type { Host } from "./ports.ts";
 
 const agentUnit = { service: "xenon" };
@@ -39,13 +41,15 @@ interface Preparation {
   readonly takenIds?: readonly number[];
   /** The current MySQL account is about to be replaced by that of the cluster. */
   readonly replacesLogin?: boolean;
+  /** Changes nothing, and ignores the errors that have an automatic fix. */
+  readonly dryRun?: boolean;
 }
 
 /** Changes no server that is in use. Throws if doctor finds an error. */
 export async function prepareHost(host: Host, how: Preparation = {}): Promise<void> {
   const { system, notify } = host;
-  const { takenIds = [] } = how;
-  if (!await agentResponds(host)) await system.installAgent();
+  const { takenIds = [], dryRun = false } = how;
+  if (!dryRun && !await agentResponds(host)) await system.installAgent();
   const node = await system.readReplication();
   const isNew = node.server !== null &&
     (isUnused(node.server) || how.discardData === true || how.isRestored === true);
@@ -53,8 +57,8 @@ export async function prepareHost(host: Host, how: Preparation = {}): Promise<vo
   const fixes = isNew ? checkNewServer(facts, takenIds) : [];
   const restarts = needsRestart(facts, fixes);
   if (restarts) await requireNoObstacle(host, fixes);
-  const isChanged = await system.applyFixes(facts, lastForEach(fixes));
-  if (facts.service !== null && restarts) {
+  const isChanged = !dryRun && await system.applyFixes(facts, lastForEach(fixes));
+  if (facts.service !== null && restarts && !dryRun) {
     notify({ kind: "restarting_server" });
     await changeUnit({ service: facts.service }, ["restart"]);
   }
@@ -68,7 +72,9 @@ export async function prepareHost(host: Host, how: Preparation = {}): Promise<vo
     ? ["unit_starts", "password_expiry"]
     : ["unit_starts"];
   let next = "correct them, and repeat the command";
-  for (const finding of findings.filter(({ name }) => !fixedLater.includes(name))) {
+  const isPending = ({ name, autoFix, restart }: Finding) =>
+    fixedLater.includes(name) || dryRun && isNew && (autoFix || restart && restarts);
+  for (const finding of findings.filter((one) => !isPending(one))) {
     const { severity } = toJson(finding);
     // Adoption decides which settings a running server may keep.
     if (severity === "error" && (isNew || finding.name !== "setting")) {
@@ -78,6 +84,46 @@ export async function prepareHost(host: Host, how: Preparation = {}): Promise<vo
   }
   for (const message of files.warnings) notify({ kind: "file_warning", message });
   if (errors.length > 0) throw notReady(errors, next);
+}
+
+/** doctor's findings, with a check against the `server_id`s of the other hosts. */
+export function checkNewServer(facts: HostFacts, takenIds: readonly number[]): readonly Finding[] {
+  const findings = checkHost(facts);
+  if (facts.login?.kind !== "in") return findings;
+  const { options, server: { facts: { serverId, version } } } = facts.login;
+  // Many option files have the value 1, so a host that joins later is likely to have it too.
+  const avoided = [0, 1, ...takenIds];
+  if (!avoided.includes(serverId)) return findings;
+  const about = "server_id";
+  const isAboutId = (finding: Finding) => finding.name === "setting" && finding.about === about;
+  // doctor derives a value from an IPv4 address if no option file sets one.
+  const derived = findings.findLast((finding) => isAboutId(finding) && finding.autoFix)?.autoFix;
+  const candidates = [
+    options.written.get("server-id"),
+    derived?.kind === "line" ? derived.value : null,
+  ];
+  const value = candidates.find((id) => id && !avoided.includes(Number(id))) ??
+    String(parseInt(sha256(facts.config.server.id).slice(0, 8), 16));
+  return [...findings.filter((finding) => !isAboutId(finding)), {
+    name: "setting",
+    about,
+    severity: serverId === 0 || takenIds.includes(serverId) ? "error" : "note",
+    message: `server_id is ${serverId}, but each member needs a positive value that no other has`,
+    ...remedyFor({ name: about, value }, version, options),
+  }];
+}
+
+/** Whether a restart applies a fix: an automatic one, or one that the option files already have. */
+export function needsRestart({ login }: HostFacts, findings: readonly Finding[]): boolean {
+  if (login?.kind !== "in") return false;
+  const isPending = (name: string) => {
+    const written = login.options.written.get(name.replaceAll("_", "-"));
+    const running = login.server.variables.get(name);
+    return written !== undefined && running !== undefined && !isSameValue(written, running);
+  };
+  return findings.some(({ restart, autoFix, about = "" }) =>
+    restart && (autoFix || isPending(about))
+  );
 }
 
 /** MySQL is not restarted for a setup that would fail afterwards. */
@@ -132,6 +178,5 @@ export async function enableAgent(host: Host): Promise<boolean> {
       next: `start xenon agent --config ${quoteShell(configPath)} yourself, and repeat the command`,
     });
   });
-  host.notify({ kind: "agent_started" });
   return true;
 }

@@ -400,3 +400,39 @@ layoutTest("2+witness", "writes_suspended: a lower minimum resumes the writes", 
   assert.equal(await primary.waitCount(), 1);
   await primary.xenon(`${(await advised(primary, "minimums_differ")).fix} --yes`);
 });
+
+clusterTest("the learner of a failed join is removed", async (cluster) => {
+  const { primary, startHost, retire } = cluster;
+  const learner = await startHost();
+  retire(learner);
+  const adding = primary.xenon(`cluster add ${learner.id}`);
+  await waitFor(async () => (await primary.status())?.idle.includes(learner.id), "no learner");
+  learner.host.losePower();
+  await adding;
+  const { advice } = await primary.json("why");
+  const fixes = advice.filter(({ name }: { name: string }) => name === "host_replacement")
+    .map(({ fix }: { fix: string }) => fix);
+  assert.deepEqual(fixes, [`xenon cluster remove ${learner.id}`]);
+  await primary.xenon(fixes.join());
+});
+
+layoutTest(
+  "2+witness",
+  "a dry run of join lists the steps and changes nothing",
+  async (cluster) => {
+    const { primary, replica, retire } = cluster;
+    replica.host.losePower();
+    retire(replica);
+    const host = await newHost(cluster, replica);
+    const path = joinProgressPath(host.configPath);
+    const before = [Deno.readTextFileSync(path), (await primary.status())?.epoch];
+    assert.match(await host.refusal("join --dry-run"), /next: .*join --replace/);
+    const command = `join --replace ${replica.id} --yes`;
+    assert.match(await host.xenon(`${command} --dry-run`), /suspend.*\n.*remove.*\n.*add/);
+    assert.deepEqual([Deno.readTextFileSync(path), (await primary.status())?.epoch], before);
+    const { code, stdout, stderr } = await host.run(command);
+    assert.equal(code, 0, stderr);
+    assert.equal(stderr.split("rejects writes").length, 2, stderr);
+    assert.ok((stderr + stdout).trimEnd().split("\n").length <= 10, stderr + stdout);
+  },
+);

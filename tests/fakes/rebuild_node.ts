@@ -29,6 +29,7 @@ export class FakeNode {
   running = true;
   unloggedWrites: string | undefined;
   uncompared = false;
+  hasLostState = false;
   position = `${others}:1-10`;
   role = "FOLLOWER";
   cluster: ClusterState = clusterOf(`${others}:1-10`);
@@ -106,7 +107,8 @@ export class FakeNode {
       alive: running,
       running,
       follows: running,
-      caughtUp: running,
+      caughtUp: running && !this.hasLostState,
+      hasLostState: this.hasLostState,
       position: running ? position : null,
       executed: position,
       onlyCopy: null,

@@ -1,9 +1,9 @@
 /** What the advised commands do to a simulated cluster. A command that would be refused is a violation. */
 import type { Advice } from "../../agent/diagnosis/cluster/advice.ts";
 import type { Gathered } from "../../agent/diagnosis/cluster/gather.ts";
+import type { JoinGoal } from "../../agent/diagnosis/cluster/join_facts.ts";
 import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
 import { decideFailover, leaderObstacle } from "../../procedures/failover/plan.ts";
-import { decideReplacement } from "../../procedures/join/replacement.ts";
 import { fetchSources } from "../../raft/data/fetch.ts";
 import { assess } from "../../raft/membership/forced_quorum.ts";
 import { memberOf, reducedCount, waitCount } from "../../raft/model/quorum.ts";
@@ -12,6 +12,7 @@ import { Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { Fetchers } from "./fetch.ts";
 import type { SimCluster } from "./forced_quorum.ts";
+import { JoinCommand } from "./join_command.ts";
 import { loseBoth } from "./losses.ts";
 import { failOver, indexOf } from "./prediction.ts";
 import { compactPositions, type Transaction } from "./transactions.ts";
@@ -20,16 +21,29 @@ const failover = /^xenon cluster failover --to (\w+)( --allow-data-loss)?$/;
 const retryMs = 250;
 const limitMs = 12_000;
 
+function goalOf(fix: string): JoinGoal {
+  return { replace: fix.split(" ")[3], discardData: fix.includes("--discard-data") };
+}
+
 export class Commands {
   /** The server on which a new cluster was started, or that a backup has to be restored. */
   outcome: FakeServer | "restore" | null = null;
   /** The rows of servers whose advice was to apply their transactions to the primary. */
   readonly copiedByHand = new Set<Transaction>();
+  readonly join: JoinCommand;
+  /** Unused hosts, which are down. Without one, a new host gets the address of a lost one. */
+  spares: number[] = [];
+  /** Each join that succeeds is repeated, and must then change nothing. */
+  runsTwice = false;
+  /** Whether a fault has struck since the operator read the advice. */
+  isDisturbed = false;
+  readonly log: string[] = [];
   readonly #cluster: SimCluster;
   readonly #fetchers: Fetchers;
 
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
+    this.join = new JoinCommand(cluster);
     this.#fetchers = new Fetchers(cluster);
     this.#fetchers.start();
   }
@@ -39,9 +53,12 @@ export class Commands {
     const refuse = (why: unknown) =>
       new Violation("predicted", `${fix} is refused: ${JSON.stringify(why)}`);
     if (fix.startsWith("xenon join")) {
-      const joining = { local: node, request: { replace: node }, state: { prepared: false } };
-      const { kind } = decideReplacement(gathered, joining);
-      if (kind !== "possible") throw refuse(kind);
+      const index = indexOf(this.#cluster, node);
+      // The dry run needs the host.
+      const last = this.#cluster.agents[index]!.alive && this.join.plan(index, goalOf(fix)).at(-1);
+      if (last && last.kind === "refuse" && last.obstacle.name !== "data_foreign") {
+        throw refuse(last);
+      }
       if (node === gathered.view.witness && !fix.endsWith("--witness")) throw refuse("a witness");
     }
     const [, to, forced] = failover.exec(fix) ?? [];
@@ -82,11 +99,19 @@ export class Commands {
     } else if (fix === "xenon cluster resume") hosts.operators.report("pause", index, 0);
     else if (fix.endsWith("xenon mysql start")) this.#restart(index);
     else if (name === "cluster_lost") this.outcome = fix === "" ? "restore" : servers[index]!;
-    else if (fix.startsWith("xenon join --replace")) this.#replace(index);
+    else if (fix.startsWith("xenon join --replace")) this.#join(this.#hostFor(index), goalOf(fix));
     else if (fix.startsWith("xenon cluster add")) this.#add(index);
-    else if (fix === "xenon invite HOST") {
+    else if (fix.startsWith("xenon cluster remove")) this.#remove(index);
+    else if (name === "voters_few") {
       // A new server takes the address of an evicted one, and a witness comes last.
-      this.#join(agents.find(({ config }) => !view.members.includes(config.id))!.index);
+      const { index } = agents.find(({ config, isWitness }) =>
+        !view.members.includes(config.id) && (!isWitness || view.voters.length > 1)
+      )!;
+      const begun = [...this.join.progress.keys()].find((one) =>
+        agents[one]!.alive && !view.voters.includes(agents[one]!.config.id) &&
+        this.join.plan(one, {}).at(-1)?.kind === "finish"
+      );
+      this.#join(begun ?? this.#hostFor(index), {});
     } else if (fix.includes("rebuildme") || name === "only_copy") {
       if (/apply|copy these/.test(message)) {
         const { binlog, relay } = servers[index]!;
@@ -102,34 +127,57 @@ export class Commands {
     hosts.startServer(index);
   }
 
-  /** As `xenon join --replace` at the same address. */
-  #replace(index: number): void {
-    const { hosts, agents } = this.#cluster;
-    const { config } = agents[index]!;
-    this.#suspendWrites();
-    this.#until(`the removal of ${config.id}`, (leader) => {
-      if (memberOf(leader.disk.membership, config.id) === undefined) return true;
-      hosts.operators.report("replace", index, 0);
-      return false;
-    });
-    this.#join(index);
-  }
-
-  /** As `xenon join`, which copies the data to an empty server. */
-  #join(index: number): void {
-    const { hosts, agents, servers, clock } = this.#cluster;
-    if (!agents[index]!.alive) {
-      loseBoth(this.#cluster, index, 10);
+  /** The member itself if it runs, else a host that has begun to replace it, else a new one. */
+  #hostFor(member: number): number {
+    const { hosts, agents, clock } = this.#cluster;
+    const { config: { id }, isWitness, alive, disk } = agents[member]!;
+    const isAlike = (one: number) => agents[one]!.isWitness === isWitness;
+    const begun = [...this.join.progress].find(([one, { replace = id }]) =>
+      agents[one]!.alive && isAlike(one) && replace === id
+    );
+    if (alive && memberOf(disk.membership, id)) return member;
+    if (begun !== undefined) return begun[0];
+    const index = alive ? member : this.spares.find(isAlike) ?? member;
+    this.spares = this.spares.filter((spare) => spare !== index);
+    if (!alive) {
+      if (index === member) loseBoth(this.#cluster, index, 10);
       hosts.returnLost([index]);
       clock.run(clock.now + 500);
     }
-    if (!agents[index]!.isWitness && servers[index]!.binlog.length === 0) this.#rebuild(index);
-    this.#add(index);
+    this.join.progress.set(index, { contacts: [], prepared: false });
+    return index;
+  }
+
+  /** Without a further fault, an advised join must finish, at most with the option that it names. */
+  #join(index: number, goal: JoinGoal): void {
+    this.isDisturbed = false;
+    let end = this.join.run(index, goal, this.log);
+    if (typeof end === "object" && end.name === "data_foreign") {
+      end = this.join.run(index, { ...goal, discardData: true }, this.log);
+    }
+    if (end !== "finished") {
+      if (this.isDisturbed) return;
+      throw new Violation("predicted", `join has not finished: ${JSON.stringify(end)}`);
+    }
+    if (!this.runsTwice) return;
+    const again = this.join.plan(index, goal).map(({ kind }) => kind).join();
+    if (again !== "startAgent,finish") throw new Violation("predicted", `join repeats ${again}`);
+  }
+
+  #remove(index: number): void {
+    const { hosts, agents } = this.#cluster;
+    this.#until("a removal", (leader) => {
+      hosts.operators.report("remove", index, 0);
+      return memberOf(leader.disk.membership, agents[index]!.config.id) === undefined;
+    });
   }
 
   #add(index: number): void {
     const { hosts, agents, servers } = this.#cluster;
     const { config, isWitness } = agents[index]!;
+    // The status does not have gtid_purged, so only the refusal of `cluster add` names this rebuild.
+    const primary = servers.find(({ writable }) => writable);
+    if (!isWitness && primary && !primary.canServe(servers[index]!)) this.#rebuild(index);
     this.#until(`the addition of ${config.id}`, (leader) => {
       const { kind } = memberOf(leader.disk.membership, config.id) ?? {};
       // A witness gets its vote only once there are two servers.

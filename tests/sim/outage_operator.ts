@@ -23,11 +23,13 @@ const waitsMax = 4;
 
 export class AdviceFollower {
   /** The faults, the verdicts and the steps so far. */
-  readonly log: string[] = [];
+  readonly log: string[];
   /** The names of the advice that was followed. */
   readonly kinds = new Set<string>();
+  readonly commands: Commands;
+  /** How many more hosts there are than the cluster needs. */
+  spareCount = 0;
   readonly #cluster: SimCluster;
-  readonly #commands: Commands;
   readonly #restorable = new Set<number>();
   readonly #acknowledged = new Set<Transaction>();
   /** The steps since the last fault. */
@@ -37,7 +39,8 @@ export class AdviceFollower {
 
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
-    this.#commands = new Commands(cluster);
+    this.commands = new Commands(cluster);
+    this.log = this.commands.log;
     for (const server of cluster.servers) {
       const { onAcknowledged } = server;
       server.onAcknowledged = (session) => {
@@ -59,6 +62,7 @@ export class AdviceFollower {
   note(fault: string): void {
     this.log.push(`FAULT ${fault}`);
     this.#done.clear();
+    this.commands.isDisturbed = true;
     this.#forceAdvised = null;
   }
 
@@ -80,14 +84,14 @@ export class AdviceFollower {
     for (let steps = 0; this.step(); steps++) {
       if (steps === stepsMax) throw new Violation("predicted", "the advice does not end");
     }
-    const { outcome } = this.#commands;
+    const { outcome } = this.commands;
     if (outcome === "restore" && kept.size > 0) {
       throw new Violation("rowsKept", "a restore is advised, although a member has data");
     }
     if (outcome === null) this.#demandRedundancy();
     // Rows that an election had already left out can only be copied by hand.
     const lost = this.#lackedByPrimary(kept)
-      .difference(this.#commands.copiedByHand.intersection(lostBefore));
+      .difference(this.commands.copiedByHand.intersection(lostBefore));
     const [row] = lost;
     if (row === undefined) return;
     throw new Violation("rowsKept", `the advice has lost the row of ${row.origin}${row.number}`);
@@ -96,7 +100,7 @@ export class AdviceFollower {
   /** False once no advice is left, or the cluster has been given up. */
   step(): boolean {
     if (this.#isForgotten()) return false;
-    for (let waits = 0; waits < waitsMax && this.#commands.outcome === null; waits++) {
+    for (let waits = 0; waits < waitsMax && this.commands.outcome === null; waits++) {
       const seen = gather(this.#cluster);
       const advice = adviceIn(seen);
       if (advice.length === 0) return false;
@@ -108,7 +112,7 @@ export class AdviceFollower {
       this.settle();
       if (first !== undefined) return true;
     }
-    if (this.#commands.outcome !== null) return false;
+    if (this.commands.outcome !== null) return false;
     throw new Violation("predicted", "no advice can be followed");
   }
 
@@ -119,7 +123,8 @@ export class AdviceFollower {
 
   #canFollow({ node, name, fix, message }: Advice): boolean {
     if (name === "agent_unreachable") return this.#restorable.has(indexOf(this.#cluster, node));
-    return fix !== undefined || name === "cluster_lost" || message.includes("only then rebuild");
+    return fix !== undefined || ["cluster_lost", "voters_few"].includes(name) ||
+      message.includes("only then rebuild");
   }
 
   #follow(advice: Advice, seen: Gathered): void {
@@ -131,7 +136,7 @@ export class AdviceFollower {
     this.#done.add(step);
     this.kinds.add(name);
     if (fix.includes("--allow-data-loss")) this.#forceAdvised = null;
-    if (name !== "agent_unreachable") return this.#commands.run(advice, seen);
+    if (name !== "agent_unreachable") return this.commands.run(advice, seen);
     const index = indexOf(this.#cluster, node);
     this.#restorable.delete(index);
     this.#cluster.hosts.returnLost([index]);
@@ -147,13 +152,13 @@ export class AdviceFollower {
     if (inStatus !== advice.find(({ fix }) => fix)?.fix) {
       throw new Violation("predicted", `the first command of the status is ${inStatus}`);
     }
-    const misleads = /cluster remove|needs a running MySQL|restarts MySQL automatically/;
+    const misleads = /remove it instead|needs a running MySQL|restarts MySQL automatically/;
     const hasStoppedServer = this.#cluster.servers.some(({ index, alive, damage }) =>
       !alive && damage === null && this.#cluster.agents[index]!.alive
     );
     const wrong = [verdict, ...advice].find(({ message }) => misleads.test(message));
     if (wrong && !hasStoppedServer) throw new Violation("predicted", `wrong: ${wrong.message}`);
-    for (const one of advice) this.#commands.demandAccepted(one, seen);
+    for (const one of advice) this.commands.demandAccepted(one, seen);
     const isForced = advice.some(({ fix }) => fix?.includes("--allow-data-loss"));
     if (isForced && !hasStoppedServer) this.#forceAdvised = verdict.message;
   }
@@ -162,7 +167,11 @@ export class AdviceFollower {
     const { agents, servers, clock, checkers } = this.#cluster;
     const seen = gather(this.#cluster);
     const { voters, reduced } = seen.view;
-    const left = agents.find(({ alive, config }) => alive && !voters.includes(config.id));
+    // A replaced host may have returned, and a new one may not be needed any more.
+    const isNeeded = voters.length < agents.length - this.spareCount;
+    const left = agents.find(({ alive, config }) =>
+      isNeeded && alive && !voters.includes(config.id)
+    );
     const primary = this.#primary();
     const rows = primary && rowsOf(primary);
     const differs = servers.find(({ index, binlog }) =>
@@ -194,7 +203,7 @@ export class AdviceFollower {
   }
 
   #primary(): FakeServer | undefined {
-    const { outcome } = this.#commands;
+    const { outcome } = this.commands;
     if (outcome !== null) return outcome === "restore" ? undefined : outcome;
     const { view } = gather(this.#cluster);
     return view.role === "LEADER"

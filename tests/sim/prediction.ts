@@ -235,7 +235,7 @@ function epochOf(node: StatusResult): number {
   return "ok" in node ? node.ok.epoch : 0;
 }
 
-function answerOf(agent: SimAgent, server: FakeServer): StatusResult {
+export function answerOf(agent: SimAgent, server: FakeServer): StatusResult {
   const { config, state } = agent;
   if (state === null) {
     return { id: config.id, failed: { kind: "unreachable", message: "its host is down" } };

@@ -11,10 +11,12 @@ import {
   hasWarning,
   isDelayed,
   isStateUnknown,
+  reachesQuorum,
 } from "./conditions.ts";
 import { type ClusterView, statusesOf, type StatusResult } from "./gather.ts";
 import { lagWarningSeconds, type Problem, problemsOf } from "./member_problems.ts";
-import { outageAdvice, replacementAdvice } from "./outage_advice.ts";
+import { replacementAdvice } from "./join_advice.ts";
+import { outageAdvice } from "./outage_advice.ts";
 import { isInVerdict, type MemberProblem, rankedProblems } from "./ranking.ts";
 import { formatLag, listed } from "./text.ts";
 import { assessCluster, type Verdict } from "./verdict.ts";
@@ -129,9 +131,11 @@ function differentMinimums({ nodes, view }: ClusterView): readonly Advice[] {
   return [{ node: view.id, name: "minimums_differ", ...remedy(what, fix) }];
 }
 
-function tooFewVoters({ view }: ClusterView): readonly Advice[] {
+function tooFewVoters({ view, nodes }: ClusterView): readonly Advice[] {
   if (view?.role !== "LEADER") return [];
   if (hasVacancy(view)) {
+    // `join` would be refused, and the advice for the outage applies.
+    if (!reachesQuorum({ view, nodes })) return [];
     const message = 'a replacement has not ended yet. If "xenon join" was interrupted, repeat it ' +
       "on the new host, or invite another host and run it there without --replace";
     return [{ node: view.id, name: "voters_few", message }];

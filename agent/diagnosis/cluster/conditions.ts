@@ -14,6 +14,7 @@ import { gtidPositions, position } from "../../schemas/positions.ts";
 import type { Elector } from "../../../raft/election/election.ts";
 import { EMPTY_POSITION, type Position } from "../../../raft/model/types.ts";
 import { isNeverWritable } from "../../../raft/election/priority.ts";
+import { quorumOf } from "../../../raft/model/quorum.ts";
 import { isRevertName } from "../../../raft/model/state.ts";
 import type { ReasonName } from "../../../raft/model/reason.ts";
 import { contains, countIn, parse } from "../../../mysql/gtid.ts";
@@ -149,6 +150,24 @@ export function canReplaceMembers(cluster: ClusterView): cluster is Gathered {
 export function lacksServers({ nodes, view }: Gathered, k = fullCount(view)): boolean {
   const { voters, witness } = view;
   return statusesOf(nodes).filter(({ id }) => voters.includes(id) && id !== witness).length <= k;
+}
+
+/** A reinstalled member responds, but neither votes nor acknowledges. */
+export function withoutReinstalled({ nodes, view }: Gathered): Gathered {
+  return { view, nodes: nodes.filter((node) => !("ok" in node && hasLostState(node.ok))) };
+}
+
+/** Whether the removal of these members would end automatic failover, or semi-sync in a pair. */
+export function leavesTooFewVoters(view: NodeStatus, removed: readonly string[]): boolean {
+  const { voters, witness, quorum } = view;
+  const votes = removed.filter((id) => voters.includes(id) || id === witness).length;
+  return votes > 0 && fullCount(view) > 0 && quorumOf(quorum.n - votes).k === 0;
+}
+
+/** Whether only its minimum keeps this primary from lowering its count, and it can suspend writes instead. */
+export function maySuspendWrites(leader: NodeStatus): boolean {
+  return leader.role === "LEADER" && leader.reducible === true &&
+    leader.lowestCount === fullCount(leader);
 }
 
 /** The primary is writable, every member replicates from it, and every voter could help in a failover. */

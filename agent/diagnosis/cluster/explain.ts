@@ -15,7 +15,7 @@ import {
   type StatusResult,
 } from "./gather.ts";
 import { statusWithConditions } from "./member_problems.ts";
-import { replacementAdvice } from "./outage_advice.ts";
+import { replacementAdvice } from "./join_advice.ts";
 import {
   type CandidateOutlook,
   drawbackOf,

@@ -9,6 +9,7 @@ import { type Advice, type Remedy, remedy } from "./advice.ts";
 import {
   commitsWait,
   hasLostQuorum,
+  hasLostState,
   hasWarning,
   isDelayed,
   isIntended,
@@ -29,6 +30,7 @@ import {
   statusesOf,
   type StatusResult,
 } from "./gather.ts";
+import { discardsData } from "./join_advice.ts";
 import { lastSeenNotes } from "./names.ts";
 import { nextLeader } from "./prediction.ts";
 import { unmetCondition } from "./premature.ts";
@@ -82,10 +84,12 @@ const checkPath: Remedy = {
 
 const rebuildEmpty = remedy("it has lost its data; rebuild it on that host", commands.rebuild());
 
-function rejoin(id: string, isWitness: boolean): Remedy {
+function rejoin(id: string, { witness = false, discardData = false } = {}): Remedy {
   const what = "it lost its state file. If its earlier state still exists, set raft.meta-datadir " +
-    "to that directory and restart its agent; otherwise let it join again, on that host";
-  return remedy(what, commands.replace(id, isWitness));
+    "to that directory and restart its agent; otherwise let it join again, ";
+  const copy = "with a copy that first saves its extra transactions to files, ";
+  const command = commands.replace(id, { witness, discardData });
+  return remedy(`${what}${discardData ? copy : ""}on that host`, command);
 }
 
 /** The other reasons have their remedy in the node's own status message. */
@@ -119,7 +123,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
       message: "it has lost transactions: bring back the members that have them",
     },
     data_lost: rebuildEmpty,
-    state_file_new: rejoin(id, false),
+    state_file_new: rejoin(id),
     no_member: addAgain,
     member_removed: addAgain,
     left_out: readmission(id, on),
@@ -176,8 +180,22 @@ function evictionRemedy(status: NodeStatus, view: NodeStatus): Remedy {
   return readmission(id, member, extra, isEmpty);
 }
 
-/** The remedy for a member without its state file. `needsRebuild` defers its command. */
-function lostStateRemedy(status: NodeStatus, view: NodeStatus, needsRebuild: boolean): Remedy {
+/** Whether a rebuild would give up data about which a warning has its own instructions. */
+function hasDataToRescue({ warnings, ineligible, reasons }: NodeStatus): boolean {
+  const all = [...warnings, ...ineligible?.reasons ?? [], ...reasons];
+  return all.some(
+    named("only_copy", "unlogged_writes", "gtids_reused", "acknowledged_only_here"),
+  ) ||
+    warnings.some(({ needs }) => needs?.kind === "rebuild" && needs.force);
+}
+
+/** Whether the remedy is `join --replace`, which also copies the data if that is needed. */
+function joinsAgain(status: NodeStatus, view: NodeStatus): boolean {
+  return hasLostState(status) && view.members.includes(status.id) && !hasDataToRescue(status);
+}
+
+/** The remedy for a member without its state file. */
+function lostStateRemedy(status: NodeStatus, view: NodeStatus): Remedy {
   const { id, role } = status;
   if (view.reduced?.k === 0 && view.reduced.leader === id && !lacksData(status, view)) {
     return {
@@ -186,8 +204,8 @@ function lostStateRemedy(status: NodeStatus, view: NodeStatus, needsRebuild: boo
         "writes, that waits until the other server is back",
     };
   }
-  const advice = rejoin(id, role === "WITNESS");
-  return needsRebuild ? deferredUntil("once it is rebuilt", advice) : advice;
+  const advice = rejoin(id, { witness: role === "WITNESS", discardData: discardsData(status) });
+  return hasDataToRescue(status) ? deferredUntil("once it is rebuilt", advice) : advice;
 }
 
 function leaveOtherCluster(id: string, member: string): Remedy {
@@ -260,6 +278,9 @@ function warningsOf(status: NodeStatus, { nodes, view }: Gathered): readonly Pro
       const what = `${message}; until then, move the primary`;
       return { name, ...remedy(what, commands.switchover) };
     }
+    if (warning.needs?.kind === "rebuild" && view.leader !== "" && joinsAgain(status, view)) {
+      return { name, message: "it gets a copy of the data when it joins again" };
+    }
     return sourceFails && named("transactions_out_of_reach", "receiver_failed")(warning)
       ? { name, message: `it needs no rebuild: ${view.id} cannot send its binary log` }
       : { ...warning, message, needs: warning.needs ?? null };
@@ -308,8 +329,8 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
   if (explained.some((name) => names.has(name))) names.delete("successor_awaited");
   if (view.leader !== "") names.delete("transactions_lost");
   if (hasWarning(status, "binlog_unsent")) names.delete("replicas_unconnected");
-  // A member without its state file must be replaced, which also copies the data.
   if (names.has("state_file_new")) names.delete("data_lost");
+  if (joinsAgain(status, view)) rebuildReasons.forEach((name) => names.delete(name));
   // The remedy for an eviction includes a rebuild, if that is needed.
   if (names.has("left_out")) return [{ name: "left_out", ...evictionRemedy(status, view) }];
   // Only a member can be released.
@@ -336,13 +357,13 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
       "server; only if all others are lost, accept its data as it is";
     remedies.rows_unverified = remedy(what, `xenon errant accept ${id} --force`);
   }
-  if (status.lacksUnlogged && view.members.includes(id) && !needsRebuild) {
+  if (status.lacksUnlogged && view.members.includes(id) && !needsRebuild && !hasLostState(status)) {
     const what = `it lacks ${describeUnlogged(status.lacksUnlogged)}, and cannot be promoted; ` +
       "to copy them, rebuild it on that host";
     names.add("unlogged_missing");
     remedies.unlogged_missing = remedy(what, commands.rebuild());
   }
-  remedies.state_file_new = lostStateRemedy(status, view, needsRebuild);
+  remedies.state_file_new = lostStateRemedy(status, view);
   return [...names].flatMap((name) => remedies[name] ? [{ name, ...remedies[name] }] : []);
 }
 

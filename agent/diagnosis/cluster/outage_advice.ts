@@ -1,22 +1,20 @@
-/** The commands that end an outage of writes, with the cheapest first, or replace a lost host. */
+/** The commands that end an outage of writes, with the cheapest first. */
 import { countIn } from "../../../mysql/gtid.ts";
 import { plural } from "../../../lib/text.ts";
-import { isUnreachable } from "../../transport/rpc/calls.ts";
 import { gtidPositions, position } from "../../schemas/positions.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import { type Advice, remedy } from "./advice.ts";
 import {
   canLowerCount,
   cannotWriteState,
-  canReplaceMembers,
   canStand,
   electionOf,
+  hasLostQuorum,
   hasLostState,
   hasReplicaAhead,
   isCrashing,
   isFailing,
   isStoppedByJob,
-  isUnreachableOnlyFromHere,
   lacksAcknowledgers,
   lacksData,
   leaderReaches,
@@ -26,13 +24,7 @@ import {
   reachesQuorum,
   votingPosition,
 } from "./conditions.ts";
-import {
-  type ClusterView,
-  type Gathered,
-  isTooOld,
-  statusesOf,
-  type StatusResult,
-} from "./gather.ts";
+import { type ClusterView, type Gathered, isTooOld, statusesOf } from "./gather.ts";
 import { endPause, problemsOf } from "./member_problems.ts";
 import { bringBack, losesDataOf, statelessAdvice } from "./stateless_servers.ts";
 import { nextLeader } from "./prediction.ts";
@@ -155,6 +147,10 @@ function unblockCommits(cluster: Gathered): readonly Advice[] {
   }
   // Continuing without such a replica would reuse the GTIDs of its transactions.
   if (hasReplicaAhead(cluster)) return [];
+  // The successor of a removed voter can be added only with a quorum.
+  if (hasVacancy(view) && !reachesQuorum(cluster) && !hasLostQuorum(view)) {
+    return lastResorts(cluster, view, "servers_gone");
+  }
   const k = view.reducible && reachesQuorum(cluster) ? view.lowestCount : view.quorum.k;
   if (!lacksAcknowledgers(cluster, k) || mayAcceptWrites(cluster)) return [];
   const lower = fullCount(view) - 1;
@@ -311,20 +307,9 @@ function lastResorts(cluster: Gathered, target: NodeStatus, name: ProblemName): 
 }
 
 function laterReplacement({ witness }: NodeStatus, node: string): Advice {
-  const join = commands.replace(node, node === witness).line;
+  const join = commands.replace(node, { witness: node === witness }).line;
   const message = "if its host is permanently lost, replace it once writes are back: run " +
     `"xenon invite HOST" on a member, and "${join}" on the new host (without --replace once it ` +
     "is evicted)";
   return { node, name: "host_replacement", message };
-}
-
-/** For a member that is down. Empty during an outage, in which `join` would be refused. */
-export function replacementAdvice(cluster: ClusterView, node: StatusResult): readonly Advice[] {
-  if ("ok" in node || !isUnreachable(node.failed)) return [];
-  if (isUnreachableOnlyFromHere(cluster, node) || !canReplaceMembers(cluster)) return [];
-  if (hasVacancy(cluster.view)) return [];
-  const what = 'if its host is permanently lost, run "xenon invite HOST" on a member, ' +
-    "and then on the new host";
-  const { line } = commands.replace(node.id, node.id === cluster.view.witness);
-  return [{ node: node.id, name: "host_replacement", ...remedy(what, line) }];
 }

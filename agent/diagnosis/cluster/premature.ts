@@ -2,17 +2,12 @@
 import { chooseDonor } from "../../../backup/physical/donor.ts";
 import { clusterProblems, continueAloneRemedy } from "../../../backup/rebuild/cluster_problems.ts";
 import type { NodeStatus, Precondition } from "../../schemas/status.ts";
-import {
-  canReplaceMembers,
-  canUnblockCopy,
-  commitsWait,
-  hasWarning,
-  servesClients,
-} from "./conditions.ts";
+import { canUnblockCopy, commitsWait, hasWarning, servesClients } from "./conditions.ts";
 import { candidateOf } from "./donor_candidate.ts";
 import { type Gathered, isTooOld, statusesOf } from "./gather.ts";
+import { replacementCondition } from "./join_advice.ts";
 import { isLastAcknowledger } from "./prediction.ts";
-import { fullCount, hasVacancy } from "./redundancy.ts";
+import { fullCount } from "./redundancy.ts";
 
 const untilWrites = "once writes are back";
 
@@ -26,10 +21,7 @@ export function unmetCondition(
   if (needs.kind === "rebuild") return beforeRebuild(needs, status, cluster);
   // Every kind needs a primary, which is also assumed for that of a newer agent.
   if (cluster.view.leader === "") return "once there is a primary";
-  if (needs.kind === "writes") {
-    if (hasVacancy(cluster.view)) return "once the current replacement has ended";
-    return canReplaceMembers(cluster) ? null : untilWrites;
-  }
+  if (needs.kind === "writes") return replacementCondition(cluster, status.id, status);
   const lacksTarget = needs.kind === "successor" && !statusesOf(cluster.nodes).some(isTarget);
   return lacksTarget ? "once a replica can be promoted" : null;
 }

@@ -20,8 +20,9 @@ export const commands = {
   doctorFix: { line: "xenon doctor --fix" },
   resume: { line: "xenon cluster resume" },
   add: (id: string) => withPrimary(`xenon cluster add ${id}`),
-  replace: (id: string, isWitness: boolean): AdvisedCommand => ({
-    line: `xenon join --replace ${id}${isWitness ? " --witness" : ""}`,
+  replace: (id: string, { witness = false, discardData = false } = {}): AdvisedCommand => ({
+    line: `xenon join --replace ${id}${witness ? " --witness" : ""}` +
+      (discardData ? " --discard-data" : ""),
     needs: { kind: "writes" },
   }),
   restartPending: withPrimary("xenon cluster restart --pending"),

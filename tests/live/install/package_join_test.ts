@@ -53,7 +53,9 @@ async function inviteAndJoin([first, second, third]: Hosts, vip: string): Promis
     /already been used/,
   );
   assert.match(await first.must("xenon audit -o json --timeout 60"), /already been used/);
-  assert.match(await second.must("xenon join --discard-data"), /xenon init --invite/);
+  const output = await second.must("xenon join --discard-data 2>&1");
+  assert.match(output, /is ready/);
+  assert.ok(output.split("\n").length <= 10, output);
 
   await killDuringCopy(third, `echo ${forThird} | xenon join`);
   await third.refuses("xenon join", /xenon join --yes/);
@@ -66,7 +68,7 @@ async function inviteAndJoin([first, second, third]: Hosts, vip: string): Promis
 
 async function killDuringCopy(host: DebianHost, join: string): Promise<void> {
   await host.must(`: >output; ${join} >output 2>&1 &
-    until grep -q 'Stopped MySQL' output; do kill -0 $! || { cat output >&2; exit 1; }; sleep 0.2; done
+    until grep -q 'Copying data' output; do kill -0 $! || { cat output >&2; exit 1; }; sleep 0.2; done
     kill -KILL $!`);
 }
 
@@ -107,7 +109,7 @@ async function replace([first, second, third]: Hosts): Promise<void> {
   await third.refuses(`echo ${keyless} | xenon join`, /has no certificate/);
   const token = await second.must(`xenon invite ${third.address} --new-ca`);
   await third.refuses(`echo ${token} | xenon join`, /next: .*xenon join --replace/);
-  for (const result of [/is a member$/, /nothing was changed/]) {
+  for (const result of [/is a member(\.|$)/, /nothing was changed/]) {
     assert.match(await third.must(`xenon join --replace ${third.address}`), result);
   }
   await first.must(

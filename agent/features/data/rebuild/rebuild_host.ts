@@ -10,14 +10,16 @@ import { type CopyControl, DamagedPages } from "../../../../backup/physical/copy
 import {
   canAcknowledge,
   commitsWait,
+  hasLostState,
   isDelayed,
+  maySuspendWrites,
   servesClients,
 } from "../../../diagnosis/cluster/conditions.ts";
 import { candidateOf } from "../../../diagnosis/cluster/donor_candidate.ts";
 import { statusOrNull } from "../../peer_calls.ts";
 import { type AgentContext, nodeOf, type RunningNode } from "../../context.ts";
 import { named } from "../../../diagnosis/registry/problems.ts";
-import { awaitFullCount, maySuspendWrites, suspendWrites } from "../../../operations/wait_count.ts";
+import { awaitFullCount, suspendWrites } from "../../../operations/wait_count.ts";
 import { haveSameVersion } from "../../../operations/versions.ts";
 import { createCluster } from "../../../transport/rpc/agents.ts";
 import { announceStop } from "../../cluster/failover/planned_stop.ts";
@@ -125,6 +127,7 @@ function localOf(node: RunningNode): LocalNode {
     alive,
     running: status.mysqld.running === "RUNNING",
     follows,
+    hasLostState: hasLostState(status),
     leads: state.role === "leader" && state.stage === "leading",
     acknowledges: canAcknowledge(status),
     caughtUp: follows && state.role === "follower" && state.server.caughtUp &&
