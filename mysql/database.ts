@@ -66,6 +66,7 @@ import { timeoutError } from "./client/client_error.ts";
 import { applyFile, type RelayFile } from "./operations/apply_file.ts";
 import { giveUpRelayLog } from "./plans/plan_follow.ts";
 import { UpstreamChannel } from "./operations/upstream.ts";
+import { TableRepair } from "./operations/table_repair.ts";
 import { ObjectWriter } from "./objects/writer.ts";
 export type { DatabaseSettings } from "./database_types.ts";
 
@@ -90,6 +91,7 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly accountGuard: AccountGuard;
   readonly upstream: UpstreamChannel;
   readonly objectWriter: ObjectWriter;
+  readonly tableRepair: TableRepair;
   readonly #settings: DatabaseSettings;
   readonly #sessions: Sessions;
   readonly #accounts: ReplicaAccounts;
@@ -120,6 +122,7 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#executor = new Executor(settings, this.#sessions);
     this.upstream = new UpstreamChannel(this.#executor);
     this.objectWriter = new ObjectWriter(this.#executor);
+    this.tableRepair = new TableRepair(this.#executor);
     const limits = { statementMs: () => settings.statementMs };
     const own = { ...settings, ...limits, sessions: this.#sessions };
     this.#accounts = new ReplicaAccounts(own);

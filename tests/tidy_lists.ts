@@ -100,6 +100,7 @@ export const backupDirectories: readonly string[] = [
   "backup/archive/",
   "backup/restore/",
   "backup/table_import/",
+  "backup/table_sync/",
   "backup/undo/",
 ];
 
@@ -268,7 +269,6 @@ export const impureFiles: readonly string[] = [
   "backup/files/real_directories.ts",
   "backup/files/trees.ts",
   "backup/local/backup_files.ts",
-  "backup/local/idle_tables.ts",
   "backup/local/restore.ts",
   "backup/local/restore_checks.ts",
   "backup/local/take_backup.ts",
@@ -328,6 +328,11 @@ export const impureFiles: readonly string[] = [
   "backup/table_import/plan.ts",
   "backup/table_import/rows.ts",
   "backup/table_import/session.ts",
+  "backup/table_sync/complete_clone.ts",
+  "backup/table_sync/ranges.ts",
+  "backup/table_sync/source.ts",
+  "backup/table_sync/sync_tables.ts",
+  "backup/table_sync/target.ts",
   "backup/temporary/isolation.ts",
   "backup/temporary/orphan_processes.ts",
   "backup/temporary/server.ts",

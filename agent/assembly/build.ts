@@ -134,6 +134,10 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     replicationPassword,
     objects,
     rebuildForecast: resources.use(new RebuildForecast(context)),
+    tableRepair: {
+      server: database.tableRepair,
+      pauseApplier: () => database.cloning.pauseApplier(),
+    },
     server,
     jobs,
     methods,

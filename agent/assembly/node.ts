@@ -20,6 +20,7 @@ import {
   snapshot,
   sourceOf,
 } from "../features/monitoring/status/snapshot.ts";
+import { lacksRows } from "../schemas/verify.ts";
 import type { NodeStatus } from "../schemas/status.ts";
 import { completeView, type LeaderEnd } from "../features/mysql/watch/view.ts";
 import { CommittedRecord } from "../features/cluster/failover/committed_record.ts";
@@ -96,6 +97,7 @@ export class Node implements RunningNode {
       this.reads.stop();
       operations.stop();
       this.#parts.standby.stop();
+      this.#parts.tables.stop();
       healthChecks.stop();
       this.#parts.accounts.stop();
       watch.stop();
@@ -332,8 +334,10 @@ export class Node implements RunningNode {
     const { health, reconciler, errants, adoption, misdirectedWriters, post } = this.#parts;
     const exits = this.#parts.watch.exits.findings();
     health.found("exits", [...exits, ...this.#parts.watch.starter.findings()]);
-    health.evaluate(facts);
-    this.#parts.suspicion.observe(facts);
+    const { tables, suspicion } = this.#parts;
+    health.evaluate(tables.withoutOwnSetting(facts));
+    suspicion.observe(tables.withoutOwnSetting(facts));
+    tables.observe(facts);
     this.#parts.skips.observe(facts);
     if (facts !== null) void this.#parts.xa.observe(facts);
     this.#parts.unlogged.observe(facts);
@@ -352,8 +356,8 @@ export class Node implements RunningNode {
       ...this.#parts.unlogged.view(),
       ...this.#parts.reach.observe(view),
       healthWarning: health.heartbeatWarning,
-      suspect: this.#parts.suspicion.current !== null || exits.length > 0,
-      startedEmpty: this.#parts.suspicion.current?.startedEmpty === true,
+      suspect: suspicion.current !== null || tables.isDeciding || exits.length > 0,
+      startedEmpty: lacksRows(suspicion.current),
       crashing: exits.length > 0,
       unmanagedAcknowledger: health.warnings.some(({ name }) => name === "outsider_acknowledges"),
     });

@@ -28,6 +28,7 @@ import { leaderOf } from "../features/monitoring/status/snapshot.ts";
 import { skipNote } from "../features/cluster/sites/own_data.ts";
 import { LinkWatch } from "../features/monitoring/checks/links.ts";
 import { SkippedTransactions } from "../features/data/verify/skipped_transactions.ts";
+import { TableChecks } from "../features/data/tables/service.ts";
 import { SuspicionTracker } from "../features/data/verify/suspicion.ts";
 import { UnloggedWrites } from "../features/data/verify/unlogged_writes.ts";
 import { StateDirectoryCheck } from "../features/monitoring/checks/state_directory.ts";
@@ -94,6 +95,7 @@ export class NodeParts {
   readonly health: Health;
   readonly stateDirectory: StateDirectoryCheck;
   readonly suspicion: SuspicionTracker;
+  readonly tables: TableChecks;
   readonly skips: SkippedTransactions;
   readonly unlogged: UnloggedWrites;
   readonly healthChecks: HealthProbes;
@@ -146,6 +148,7 @@ export class NodeParts {
     this.readerWarnings = new ReaderWarnings(context);
     this.readerWarnings.report();
     this.suspicion = new SuspicionTracker(context);
+    this.tables = this.#createTableChecks();
     const onHint = () => services.objects.compareSoon();
     this.unlogged = new UnloggedWrites({ ...context, onHint });
     this.healthChecks = this.#createProbes();
@@ -263,6 +266,15 @@ export class NodeParts {
       },
       leaderEnd,
       report: onPoll,
+    });
+  }
+
+  #createTableChecks(): TableChecks {
+    return new TableChecks({
+      context: this.#context,
+      suspicion: this.suspicion,
+      replica: this.#context.tableRepair,
+      stoppedCleanly: () => this.watch.exits.wasClean,
     });
   }
 

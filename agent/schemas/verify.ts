@@ -155,6 +155,16 @@ export const summarySchema = v.object({
   uncompared: list(text),
 });
 
+/** The tables outside InnoDB are not yet compared after an unclean start. */
+export const tableCheckSchema = v.object({
+  /** They are known to differ, so the server is never promoted. */
+  differ: v.exactOptional(v.boolean()),
+  /** The repair has set replica_exec_mode, and the binary logs lack the changes that were skipped. */
+  skipped: v.exactOptional(v.boolean()),
+});
+
+export type TableCheck = Readonly<v.InferOutput<typeof tableCheckSchema>>;
+
 /** Why a server's data may differ from that of the others, although its GTID set does not. */
 export const suspicionSchema = v.object({
   /** A rebuilt server has a new UUID. */
@@ -176,7 +186,13 @@ export const suspicionSchema = v.object({
   skipped: v.exactOptional(text),
   /** It has only the rows that are in the binary logs, and is never promoted. */
   startedEmpty: v.exactOptional(v.boolean()),
+  tables: v.exactOptional(tableCheckSchema),
 });
+
+/** Whether it is not even the last choice as the primary. */
+export function lacksRows(suspicion: Pick<Suspicion, "startedEmpty" | "tables"> | null): boolean {
+  return suspicion?.startedEmpty === true || suspicion?.tables?.differ === true;
+}
 
 /** How far a replica's binary log has been searched for skipped transactions. */
 export const skipSearchSchema = v.object({

@@ -18,6 +18,7 @@ import {
   skipSearchSchema,
   summarySchema,
   suspicionSchema,
+  tableCheckSchema,
   unloggedHintSchema,
   unloggedSchema,
 } from "../schemas/verify.ts";
@@ -148,6 +149,10 @@ const memorySchema = v.object({
   uncheckedRedo: v.exactOptional(v.nullable(v.number())),
   /** The UUID that a rewind has removed, until the server has started with its new one. */
   rewoundUuid: v.exactOptional(v.nullable(v.string())),
+  /** The last start of MySQL after which its tables outside InnoDB were sound, or recorded as suspect. */
+  serverRun: v.exactOptional(v.object({ serverUuid: v.string(), startedAt: v.number() })),
+  /** What a rewind means for those tables, until the server has started. */
+  rewoundTables: v.exactOptional(v.nullable(tableCheckSchema)),
   /** The UUID of this server, while it waits for the first comparison of its rows. */
   awaitsComparison: v.exactOptional(v.nullable(v.string())),
   /** The last result of "xenon cluster verify". */

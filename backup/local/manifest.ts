@@ -42,6 +42,8 @@ const manifestSchema = v.object({
   /** Settings that a server must have to start on the backup. Absent in older manifests. */
   settings: v.optional(settingsSchema),
   excluded: v.optional(excludedSchema),
+  /** See `Copied`. Without it, those tables are empty in a clone. */
+  hasFileTables: v.optional(v.boolean()),
   /** `host:port` of the agent whose server was copied. */
   source: v.string(),
   /** The backup's GTID set, on one line. */

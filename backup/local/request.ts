@@ -1,7 +1,6 @@
 /** Requests, options and checkpoints of local backups and restores. */
 import * as v from "valibot";
 import type { BackupFacts } from "./backup_files.ts";
-import type { CopyIdleTables } from "./idle_tables.ts";
 import type { Retention } from "./directory.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "../physical/copy_method.ts";
 import type { FixedSettings } from "../physical/fixed_settings.ts";
@@ -57,11 +56,8 @@ export interface BackupOptions {
   readonly retention: Retention;
   /** Space that must remain free at the destination, because MySQL may use the same disk. */
   readonly reserveBytes?: number;
-  /**
-   * With this, tables that the method cannot copy do not prevent the backup. Those that it cannot add either are
-   * listed in the manifest as excluded.
-   */
-  readonly watchTables?: (method: CopyMethod["name"]) => Promise<CopyIdleTables>;
+  /** MEMORY tables do not prevent the backup, and are listed in the manifest as excluded. */
+  readonly skipsMemory?: boolean;
   /**
    * Stores the backup elsewhere instead of keeping it, and returns a summary. It reads every file, so it
    * also checks the pages and fills the manifest.

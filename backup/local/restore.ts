@@ -21,7 +21,7 @@ import {
   targetOf,
   workOf,
 } from "../files/moves.ts";
-import { abbreviateNames, uncopiedTables } from "../physical/copy_losses.ts";
+import { abbreviateNames, emptyTables } from "../physical/copy_losses.ts";
 import type { Host, JobTask } from "../job/ports.ts";
 import type { Directories } from "../files/directories.ts";
 import { gtidsOfCopy, waitForServer } from "../job/started_copy.ts";
@@ -190,7 +190,7 @@ async function refuseIncomplete(
   checkpoint: RestoreCheckpoint,
 ): Promise<void> {
   const { inventory, unreadable } = await host.inspect();
-  const empty = uncopiedTables(inventory, checkpoint.method).map(describeTable);
+  const empty = emptyTables(inventory, checkpoint).map(describeTable);
   const problems = [
     empty.length > 0 && `it has no rows of ${abbreviateNames(empty)}`,
     unreadable.length > 0 && `this host's keyring has no key for ${abbreviateNames(unreadable)}`,

@@ -43,6 +43,8 @@ export const checkpointSchema = v.object({
   /** The GTID set in its manifest. */
   gtids: v.string(),
   method: v.optional(v.picklist(copyMethodNames), "clone"),
+  /** As in the manifest. */
+  hasFileTables: v.optional(v.boolean(), false),
   locations: v.pipe(v.array(locationSchema), v.readonly()),
   /** The OS user of the server, who gets the files. */
   owner: v.object({ uid: v.number(), gid: v.number() }),
@@ -95,10 +97,10 @@ export async function checkRestore(options: RestoreOptions, task: JobTask): Prom
   const owner = await directories.owner(data) ??
     await directories.ownerNamed(variables.get("user"));
   const { work } = await jobDirectories(directories, locations, task.number);
-  const { gtids, method } = manifest;
+  const { gtids, method, hasFileTables = false } = manifest;
   task.report(`Preflight checks passed; restoring into ${data}`);
   return {
-    checkpoint: { phase: "copying", backup, gtids, method, locations, owner, work },
+    checkpoint: { phase: "copying", backup, gtids, method, hasFileTables, locations, owner, work },
     manifest,
   };
 }

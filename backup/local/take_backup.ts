@@ -24,7 +24,6 @@ import {
 } from "./request.ts";
 import type { JobTask } from "../job/ports.ts";
 import type { Owner } from "../files/directories.ts";
-import type { CopyIdleTables } from "./idle_tables.ts";
 import { type BackupFacts, writeManifest } from "./backup_files.ts";
 import {
   chooseMethod,
@@ -41,15 +40,14 @@ import type { Inventory } from "../physical/inventory.ts";
 import {
   abbreviateNames,
   type CopyKind,
+  droppedProblem,
   inventoryProblems,
-  uncopiedTables,
-  unlockedTables,
+  isMemoryTable,
   unverifiedError,
 } from "../physical/copy_losses.ts";
 import { dataName, manifestName, whyNotVerifiable } from "./manifest.ts";
 import { realPathOf } from "../files/locations.ts";
 import { messageOf, plural } from "../../lib/text.ts";
-import { tableFinder } from "../physical/table_files.ts";
 import { compareTables } from "../physical/table_list.ts";
 import { gtidsOfCopy, missingFrom } from "../job/started_copy.ts";
 import { formatBytes } from "../../lib/units.ts";
@@ -98,14 +96,13 @@ async function make(options: BackupOptions, backup: Backup, task: JobTask): Prom
     await task.save({ step: "S2", checkpoint: { part: backup.part } });
     await options.directories.make(backup.copy.workDirectory, backup.copy.owner);
     task.report(`Writing the backup to ${backup.part} until it is verified`);
-    const addTables = await options.watchTables?.(backup.method.name);
     const { target, donor } = backup.copy;
     const tables = await options.host.donorTables(donor.id, task);
     const copied = await copyAndPrepare(backup, task);
     const { host, store } = options;
     const checkPages = () => host.checkPages({ directories: [target], member: donor.id }, task);
     if (store === undefined) await checkPages();
-    const facts = await verify(options, { backup, task, copied, tables, addTables }).catch(
+    const facts = await verify(options, { backup, task, copied, tables }).catch(
       async (error) => {
         // A damaged page may be why the server has failed.
         if (store !== undefined && !task.signal.aborted) await checkPages();
@@ -184,8 +181,7 @@ async function choose(
   const full = dataBytes === null
     ? `the size of ${id} is unknown, so the copy might fill the disk: use another donor`
     : await spaceProblem(options, request.to, dataBytes);
-  const methods = byPreference(options, inventory);
-  const method = await chooseMethod(methods, request.method, async (candidate) => [
+  const method = await chooseMethod(options.methods, request.method, async (candidate) => [
     ...inventory === null
       ? []
       : copyProblems(options, inventory, { method: candidate.name, version }),
@@ -239,26 +235,12 @@ async function spaceProblem(
       "disk space, or use another directory";
 }
 
-/** A backup that may leave tables out prefers the method that is certain to copy the most. */
-function byPreference({ methods, watchTables }: BackupOptions, inventory: Inventory | null) {
-  if (watchTables === undefined || inventory === null) return methods;
-  const lost = ({ name }: CopyMethod) =>
-    uncopiedTables(inventory, name).length + unlockedTables(inventory, name).length;
-  return methods.toSorted((a, b) => lost(a) - lost(b));
-}
-
 function copyProblems(
-  { watchTables, storesKeys = false }: BackupOptions,
+  { skipsMemory = false, storesKeys = false }: BackupOptions,
   inventory: Inventory,
   copy: Pick<CopyKind, "method" | "version">,
 ) {
-  // MySQL does not start on a clone that has a table outside InnoDB with a backtick in its name.
-  const tables = inventory.tables.filter((table) => describeTable(table).includes("`"));
-  return inventoryProblems(watchTables ? { ...inventory, tables } : inventory, {
-    ...copy,
-    purpose: "backup",
-    storesKeys,
-  });
+  return inventoryProblems(inventory, { ...copy, purpose: "backup", storesKeys, skipsMemory });
 }
 
 function cannot(reasons: readonly string[]): Error {
@@ -308,9 +290,8 @@ async function copyAndPrepare({ method, copy, part }: Backup, task: JobTask) {
 /** Starts a server on the copy and checks its content. */
 async function verify(
   options: BackupOptions,
-  { backup, task, copied: { gtids, unverified = [] }, tables, addTables }: {
+  { backup, task, copied: { gtids, unverified = [], hasFileTables }, tables }: {
     readonly tables: string | null;
-    readonly addTables: CopyIdleTables | undefined;
     readonly backup: Backup;
     readonly task: JobTask;
     readonly copied: Copied;
@@ -330,15 +311,13 @@ async function verify(
   });
   // The donor's tables may have changed since the preflight.
   const storesKeys = options.storesKeys === true && started.hasKeys === true;
-  const problems = copyProblems({ ...options, storesKeys }, started.inventory, {
-    method,
-    version: donor.version,
-  });
+  const { inventory } = started;
+  const problems = [
+    ...copyProblems({ ...options, storesKeys }, inventory, { method, version: donor.version }),
+    droppedProblem(inventory, { method, hasFileTables }),
+  ].filter((problem) => problem !== null);
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
-  // A partial backup must name each table that it lacks.
-  const tablesOf = tableFinder(started.inventory.tables);
-  const unlisted = unverified.filter((file) => !addTables || tablesOf(file).length === 0);
-  if (unlisted.length > 0) throw unverifiedError(unlisted, started.inventory.tables);
+  if (unverified.length > 0) throw unverifiedError(unverified, inventory.tables);
   await compareTables({
     donor: donor.id,
     before: tables,
@@ -350,10 +329,7 @@ async function verify(
   const missing = missingFrom(set, backup.wanted);
   if (missing !== null) throw new Error(`The copy lacks transactions of the donor: ${missing}`);
   task.report("Verified: MySQL starts on the backup and has all of the donor's transactions");
-  const excluded = reportExcluded(task, await addTables?.(target, signal) ?? [], [
-    ...uncopiedTables(started.inventory, method),
-    ...new Set(unverified.flatMap(tablesOf)),
-  ]);
+  const excluded = reportExcluded(task, inventory);
   return {
     format: 1,
     method,
@@ -361,6 +337,7 @@ async function verify(
     donorVersion: donor.version,
     ...(backup.settings === null ? {} : { settings: backup.settings }),
     ...excluded.length > 0 && { excluded },
+    ...hasFileTables && { hasFileTables },
     source: donor.id,
     gtids: set,
     startedAt: backup.startedAt.toISOString(),
@@ -368,14 +345,8 @@ async function verify(
   } satisfies BackupFacts;
 }
 
-/** Returns the tables that the method did not copy and that were not added afterwards. */
-function reportExcluded(
-  task: JobTask,
-  added: readonly EngineTable[],
-  uncopied: readonly EngineTable[],
-): readonly EngineTable[] {
-  const names = new Set(added.map(describeTable));
-  const excluded = uncopied.filter((table) => !names.has(describeTable(table)));
+function reportExcluded(task: JobTask, { tables }: Inventory): readonly EngineTable[] {
+  const excluded = tables.filter(isMemoryTable);
   if (excluded.length > 0) {
     task.report(
       `Warning: the backup lacks the rows of ${abbreviateNames(excluded.map(describeTable))}`,

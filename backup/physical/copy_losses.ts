@@ -5,13 +5,15 @@
 import {
   describeTable,
   type EngineTable,
+  fileEngines,
+  isFileTable,
   quoteTable,
   toInnodb,
 } from "../../mysql/facts/engines.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { parseVersion } from "../../mysql/version.ts";
-import type { CopyMethodName } from "./copy_method.ts";
-import { entriesMax, type Inventory, xtrabackupEngines } from "./inventory.ts";
+import type { Copied, CopyMethodName } from "./copy_method.ts";
+import { entriesMax, type Inventory } from "./inventory.ts";
 import { tableFinder } from "./table_files.ts";
 
 export interface CopyKind {
@@ -25,6 +27,8 @@ export interface CopyKind {
   readonly storesKeys?: boolean;
   /** True for a rebuild that deletes the old data before the copy. */
   readonly discardsOld?: boolean;
+  /** True for a backup that may leave MEMORY tables empty. */
+  readonly skipsMemory?: boolean;
 }
 
 const shownMax = 8;
@@ -42,13 +46,13 @@ export function inventoryProblems(inventory: Inventory, kind: CopyKind): readonl
   ].filter((problem) => problem !== null);
 }
 
-/** Tables whose rows are missing from a copy by this method. */
-export function uncopiedTables(
+/** The tables that are empty in a finished copy. */
+export function emptyTables(
   { tables }: Inventory,
-  method: CopyMethodName,
+  { method, hasFileTables }: Pick<CopyKind, "method"> & Pick<Copied, "hasFileTables">,
 ): readonly EngineTable[] {
-  const copied = method === "xtrabackup" ? xtrabackupEngines : [];
-  return tables.filter(({ engine }) => !copied.includes(engine.toUpperCase()));
+  const isComplete = method === "xtrabackup" || hasFileTables === true;
+  return tables.filter((table) => !(isComplete && isFileTable(table)));
 }
 
 /** Tables that XtraBackup copies without a lock that flushes them, so that any write invalidates their copy. */
@@ -58,7 +62,7 @@ export function unlockedTables(
 ): readonly EngineTable[] {
   const locks = tables.some(({ engine }) => engine.toUpperCase() === "MYISAM");
   if (method !== "xtrabackup" || (locks && !hasBackupLocks)) return [];
-  const unlocked = locks ? ["ARCHIVE", "CSV"] : xtrabackupEngines;
+  const unlocked = locks ? ["ARCHIVE", "CSV"] : fileEngines;
   return tables.filter(({ engine }) => unlocked.includes(engine.toUpperCase()));
 }
 
@@ -73,6 +77,16 @@ export function unverifiedError(files: readonly string[], tables: readonly Engin
       "they differ from the donor's or could not be compared: repeat the command while no " +
       `statement uses these tables, or convert each on the primary with "${statement}"`,
   );
+}
+
+/** Null unless such a table was dropped from the donor between the clone and the search for them. */
+export function droppedProblem(
+  inventory: Inventory,
+  copy: Parameters<typeof emptyTables>[1],
+): string | null {
+  const names = emptyTables(inventory, copy).filter(isFileTable).map(describeTable);
+  return names.length === 0 ? null : `${abbreviateNames(names)} changed during the copy: ` +
+    "repeat the command";
 }
 
 /** The first names of a list, and how many more there are. */
@@ -93,22 +107,26 @@ function grantProblem({ missingGrant }: Inventory): string | null {
     `storage engines cannot be checked: run "${missingGrant}" on the primary`;
 }
 
-function engineProblem(inventory: Inventory, { method, seeds }: CopyKind): string | null {
-  const tables = uncopiedTables(inventory, method);
+export function isMemoryTable({ engine }: EngineTable): boolean {
+  return engine.toUpperCase() === "MEMORY";
+}
+
+function engineProblem(inventory: Inventory, kind: CopyKind): string | null {
+  const { method, seeds, skipsMemory } = kind;
+  // MySQL does not start on a clone that has a table outside InnoDB with a backtick in its name.
+  const tables = inventory.tables.filter((table) =>
+    method === "clone" && describeTable(table).includes("`") ||
+    !isFileTable(table) && !(skipsMemory && isMemoryTable(table))
+  );
   const [first] = tables;
   if (first === undefined) return null;
   const statement = toInnodb(first);
   const how = inventory.waiting
     ? `on the donor, which cannot commit replicated statements yet, with "SET sql_log_bin = 0; ${statement}"`
     : `on the ${seeds ? "source" : "primary"} with "${statement}"`;
-  const other = engineAlternative(inventory, seeds);
+  const other = seeds ? ", or load a dump into this cluster first" : "";
   return `the rows of ${abbreviateNames(tables.map(describeTable))} are not copied: ` +
     `convert ${tables.length === 1 ? "the table" : "each table"} ${how}${other}`;
-}
-
-function engineAlternative(inventory: Inventory, seeds: CopyKind["seeds"]): string {
-  if (seeds) return ", or load a dump into this cluster first";
-  return uncopiedTables(inventory, "xtrabackup").length === 0 ? ", or set up XtraBackup" : "";
 }
 
 function discardProblem(inventory: Inventory, { method, discardsOld }: CopyKind): string | null {

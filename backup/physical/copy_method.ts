@@ -93,6 +93,8 @@ export interface Copied {
   readonly bytes: number;
   /** The files of tables outside InnoDB that may differ from the donor's, relative to the copy. */
   readonly unverified?: readonly string[];
+  /** A clone has got the rows of its MyISAM, MERGE, ARCHIVE and CSV tables. */
+  readonly hasFileTables?: boolean | undefined;
 }
 
 /** A copy has a wrong page checksum. `file` may include the page number. */

@@ -5,7 +5,7 @@
  */
 import * as v from "valibot";
 import { dirname } from "node:path";
-import { type EngineTable, outsideInnodb } from "../../mysql/facts/engines.ts";
+import { type EngineTable, fileEngines, outsideInnodb } from "../../mysql/facts/engines.ts";
 import { type Query, type Row, text } from "../../mysql/sql/rows.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../../mysql/version.ts";
@@ -57,9 +57,6 @@ export const plainInventory: Inventory = {
   blocked: false,
 };
 
-/** Engines whose files xtrabackup copies. */
-export const xtrabackupEngines: readonly string[] = ["MYISAM", "MRG_MYISAM", "ARCHIVE", "CSV"];
-
 /** The bit in a tablespace's flags; FSP_FLAGS_MASK_ENCRYPTION in storage/innobase/include/fsp0types.h. */
 const encryptionFlag = 8_192;
 
@@ -72,7 +69,7 @@ export function entryQuery(columns: string, rest: string): string {
 /** Queries on the data dictionary. Their rows are for `inventoryOf`. */
 export function dictionaryQueries(version: Version, { complete = false } = {}): readonly string[] {
   const limit = complete ? "" : `LIMIT ${entriesMax}`;
-  const copied = xtrabackupEngines.map((engine) => `'${engine}'`).join(", ");
+  const copied = fileEngines.map((engine) => `'${engine}'`).join(", ");
   const modern = has(version, "the table INNODB_TABLESPACES");
   const spaces = modern ? "INNODB_TABLESPACES" : "INNODB_SYS_TABLESPACES";
   const encryptedTables = entryQuery(

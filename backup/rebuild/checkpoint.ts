@@ -76,6 +76,8 @@ const checkpointSchema = v.object({
    * started server knows it.
    */
   gtids: v.nullable(v.string()),
+  /** See `Copied`. Absent before the copy has ended. */
+  hasFileTables: v.exactOptional(v.boolean()),
 });
 
 export type RebuildCheckpoint = Readonly<v.InferOutput<typeof checkpointSchema>>;

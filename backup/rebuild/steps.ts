@@ -4,7 +4,12 @@
  */
 import { type CopyMethod, CopyRetries } from "../physical/copy_method.ts";
 import { chooseDonor, isSuspect, problemOf } from "../physical/donor.ts";
-import { abbreviateNames, inventoryProblems, unverifiedError } from "../physical/copy_losses.ts";
+import {
+  abbreviateNames,
+  droppedProblem,
+  inventoryProblems,
+  unverifiedError,
+} from "../physical/copy_losses.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import type { RebuildJournal } from "./journal.ts";
 import {
@@ -301,7 +306,8 @@ async function copyOnce(
   }
   // An unreachable primary is no reason to discard the copy.
   const { members } = await host.cluster(at.donor.id).catch(() => ({ members: [] }));
-  at = { ...at, gtids: copied.gtids, suspect: at.suspect || isSuspect(members, at.donor.id) };
+  const { gtids, hasFileTables = false } = copied;
+  at = { ...at, gtids, hasFileTables, suspect: at.suspect || isSuspect(members, at.donor.id) };
   await run.record.write(at, "S10");
   if (method.prepare === undefined) {
     task.report("The new data needs no prepare phase", "detail");
@@ -413,15 +419,17 @@ async function listAgain({ options: { host, ticker }, task }: Run, donor: string
 }
 
 /** The donor's tables may have changed since the preflight. */
-async function refuseIncomplete(host: Host, { method, donor }: RebuildCheckpoint): Promise<void> {
+async function refuseIncomplete(host: Host, checkpoint: RebuildCheckpoint): Promise<void> {
+  const { method, donor } = checkpoint;
   const { inventory, unreadable } = await host.inspect();
   const unreadableNames = abbreviateNames(unreadable);
   const problems = [
     ...inventoryProblems(inventory, { method, purpose: "rebuild", version: donor.version }),
+    droppedProblem(inventory, checkpoint),
     ...unreadable.length === 0 ? [] : [
       `the encrypted tables ${unreadableNames} cannot be read: check the keyring of this host`,
     ],
-  ];
+  ].filter((problem) => problem !== null);
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
 }
 

@@ -41,7 +41,12 @@ export async function importRows(options: ImportOptions, planned: PlannedTable):
  * primary's session, which the next batch replaces.
  */
 export async function* readLiterals(
-  { source, primary, jsonAsText }: Pick<ImportOptions, "source" | "primary" | "jsonAsText">,
+  { source, primary, jsonAsText, read }:
+    & Pick<ImportOptions, "source" | "primary" | "jsonAsText">
+    & {
+      /** Selects these values from some of the rows. By default all rows are read. */
+      readonly read?: (values: string) => Promise<AsyncIterable<readonly (Buffer | null)[]>>;
+    },
   table: TableName,
   stored: readonly Pick<DefinedColumn, "name" | "type">[],
 ): AsyncGenerator<readonly string[]> {
@@ -51,20 +56,23 @@ export async function* readLiterals(
     ...type === "json" && readsTypes && { select: selectJson(name) },
     isJson: type === "json",
   }));
-  const values = columns.map(({ select }) => select).join() || 1;
-  const select = `SELECT ${values} FROM ${quoteTable(table)}`;
+  const values = columns.map(({ select }) => select).join() || "1";
+  const rows = await read?.(values) ??
+    source.connection.streamBytes(`SELECT ${values} FROM ${quoteTable(table)}`);
   const batch: string[] = [];
   let bytes = 0;
-  for await (const row of source.connection.streamBytes(select)) {
+  for await (const row of rows) {
     const values: string[] = [];
     let rowBytes = 0;
     for (const [index, { literal, isJson }] of columns.entries()) {
-      const read = row[index] ?? null;
-      if (read === null) {
+      const value = row[index] ?? null;
+      if (value === null) {
         values.push("NULL");
         continue;
       }
-      const { text, types } = isJson && readsTypes ? splitJson(read) : { text: read, types: null };
+      const { text, types } = isJson && readsTypes
+        ? splitJson(value)
+        : { text: value, types: null };
       rowBytes += text.length;
       const sql = rowBytes <= batchBytes || text.length < 100
         ? literal(text)

@@ -4,7 +4,7 @@
  *
  * A commit that waits for its acknowledgement is in the binary log, but only prepared in InnoDB.
  * Crash recovery commits prepared transactions that are in the log and rolls back the others, so
- * truncating the log undoes them.
+ * truncating the log undoes them. Rows outside InnoDB stay changed, until they are repaired.
  */
 
 import { eventType, type Gtid, isGtidEvent, type QueryEvent, readQuery } from "./events.ts";
@@ -30,6 +30,8 @@ export interface LoggedTransaction {
   readonly blocker: string | null;
   /** The schema that it creates. */
   readonly schema?: string;
+  /** It has changed rows outside InnoDB, which stay changed. */
+  readonly keepsRows?: true;
 }
 
 /** The tail of a file. */
@@ -80,7 +82,7 @@ export async function readTail(
   { starts, closed }: LogSummary,
   transactions: number,
 ): Promise<LogEnd> {
-  const last: { gtid: Gtid; at: number; blocker: string | null; schema?: string }[] = [];
+  const last: { -readonly [Key in keyof LoggedTransaction]: LoggedTransaction[Key] }[] = [];
   let eventsSinceGtid = 0;
   await file.scan(starts[Math.max(0, starts.length - transactions)] ?? file.size, (event) => {
     const { type, start } = event;
@@ -93,9 +95,9 @@ export async function readTail(
       const query = type === eventType.query ? readQuery(body) : null;
       // The event's default database is the new one.
       if (query !== null && createsSchema.test(query.text)) transaction.schema = query.database;
-      // An empty transaction, such as the agent commits.
-      const empty = eventsSinceGtid++ === 1 && commit.test(query?.text ?? "");
-      transaction.blocker = empty ? null : blockerAfter(transaction.blocker, type, body);
+      // An empty transaction, such as the agent commits, has only BEGIN before its COMMIT.
+      if (eventsSinceGtid++ > 1 && commit.test(query?.text ?? "")) transaction.keepsRows = true;
+      transaction.blocker = blockerAfter(transaction.blocker, type, body);
     }
   });
   return { last, closed };
@@ -135,12 +137,9 @@ const changesFile = new RegExp(
 
 function afterQuery({ text, undoable }: QueryEvent): string | null {
   if (changesFile.test(text)) return "it discards, imports or encrypts a tablespace";
-  if (undoable) return null;
+  if (undoable || commit.test(text)) return null;
   if (frame.test(text)) return unfinished;
-  if (/^XA /.test(text)) return "it ends an XA transaction";
-  return commit.test(text)
-    ? "it changed a non-transactional table, such as a MyISAM table"
-    : "it is a non-transactional statement";
+  return /^XA /.test(text) ? "it ends an XA transaction" : "it is a non-transactional statement";
 }
 
 /** The decision about truncating the file. */
@@ -152,6 +151,8 @@ export type Cut =
     readonly at: number;
     readonly gtids: GtidSet;
     readonly schemas: readonly string[];
+    /** Tables outside InnoDB keep changes of these transactions, and need a repair. */
+    readonly keepsRows?: true;
   }
   | { readonly kind: "refused"; readonly reason: string };
 
@@ -191,7 +192,8 @@ export function cutOf(end: LogEnd, extra: GtidSet, idle: GtidSet = emptySet): Cu
   }
   const gtids = tail.map(({ gtid }) => setOf(gtid)).reduce(union);
   const schemas = tail.flatMap(({ schema }) => schema ?? []);
-  return { kind: "cut", at: tail[0]?.at ?? 0, gtids, schemas };
+  const keepsRows = tail.some((transaction) => transaction.keepsRows);
+  return { kind: "cut", at: tail[0]?.at ?? 0, gtids, schemas, ...keepsRows && { keepsRows } };
 }
 
 function setOf({ source, number }: Gtid): GtidSet {

@@ -48,6 +48,11 @@ const accountChangeMs = 8_000;
  */
 const connectMs = 5_000;
 
+/** A clone needs these only for tables outside InnoDB. */
+export const lockPrivileges: readonly string[] = ["LOCK TABLES", "RELOAD"];
+const tablePrivileges = ["SELECT", "REPLICATION SLAVE", "REPLICATION CLIENT", ...lockPrivileges];
+export const clonePrivileges: readonly string[] = ["BACKUP_ADMIN", ...tablePrivileges];
+
 export class CloneDonor {
   readonly #parts: CloneDonorParts;
 
@@ -101,7 +106,8 @@ export class CloneDonor {
    */
   async admit(account: { readonly user: string; readonly password: string }): Promise<void> {
     const { sessions, statementMs, unfenced, facts, executor } = this.#parts;
-    const statements = [...await this.#dropRemains(account.user), ...accountStatements(account)];
+    const created = accountStatements(account, await facts());
+    const statements = [...await this.#dropRemains(account.user), ...created];
     if (executor.leadsReadOnly) return await this.#runReadOnly(statements);
     if (await this.awaitsReplica()) return await this.#runUnlogged(statements);
     const [row = {}] = await this.ask("SELECT @@GLOBAL.read_only AS closed");
@@ -217,13 +223,16 @@ const installClone = installPlugin({ plugin: "clone", library: cloneLibrary });
 
 function accountStatements(
   { user, password }: { readonly user: string; readonly password: string },
+  { version }: ServerFacts,
 ): readonly Statement[] {
+  // On MySQL 5.7, the account serves only to repair tables.
+  const isModern = has(version, "dynamic privileges");
   return createOwnAccounts({
     users: [user],
     host: "%",
     // The server's default may be mysql_native_password, which an upgrade disables.
-    credentials: { password, plugin: "caching_sha2_password" },
-    grants: [{ privileges: "BACKUP_ADMIN ON *.*" }],
+    credentials: { password, ...isModern && { plugin: "caching_sha2_password" } },
+    grants: [{ privileges: `${(isModern ? clonePrivileges : tablePrivileges).join(", ")} ON *.*` }],
     what: "the clone account",
   }, { deadline: "acknowledged", connection: "marker" });
 }

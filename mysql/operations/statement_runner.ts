@@ -10,7 +10,7 @@ import { ApplierBusy, findLongTransactions } from "../replication/busy_applier.t
 import type { Query } from "../sql/rows.ts";
 import type { ReplicaReadOnly } from "./replica_read_only.ts";
 import type { SchedulerPause } from "./scheduler_pause.ts";
-import { superReadOnlyOn } from "../plans/statements.ts";
+import { superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
 import { killOrphanedSessions } from "../client/orphaned_sessions.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { Periodic } from "../../lib/periodic.ts";
@@ -104,6 +104,17 @@ export class StatementRunner implements AsyncDisposable {
       }
       const lastOfMarker = statements[index + 1]?.connection !== "marker";
       if (next.connection === "marker" && lastOfMarker) await this.#releaseMarker();
+    }
+  }
+
+  /** The same toggle around the work of another session. */
+  async withoutSuperReadOnly(work: () => Promise<void>): Promise<void> {
+    await this.#checkApplier([superReadOnlyOff]);
+    await this.run([superReadOnlyOff]);
+    try {
+      await work();
+    } finally {
+      if (!this.#options.signal.aborted) await this.#restoreReadOnly();
     }
   }
 

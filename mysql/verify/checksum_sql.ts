@@ -32,6 +32,14 @@ export function checksumQuery(table: Table, range: KeyRange, part = 0): string {
     fromRange(table, range);
 }
 
+export function rowsQuery(table: Table, range: KeyRange, values: string): string {
+  return `SELECT ${values} ${fromRange(table, range)}`;
+}
+
+export function deleteStatement(table: Table, range: KeyRange): string {
+  return `DELETE FROM ${quoteTable(table)} WHERE ${condition(table.key, range, literal) || "TRUE"}`;
+}
+
 export const smallRowsMax = 2_000;
 
 /** Stops one row beyond `smallRowsMax`, because MySQL's estimate of the size may be outdated. */

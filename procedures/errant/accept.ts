@@ -38,13 +38,14 @@ export async function accept(request: Acceptance): Promise<readonly string[]> {
   const { cluster, replica: { id }, primary, force } = request;
   requireSameVersion([request.replica, ...primary ? [primary] : []]);
   const report = await askReport(cluster, id);
-  const waived = force && request.replica.suspect?.startedEmpty;
+  const { suspect } = request.replica;
+  const waived = force && (suspect?.startedEmpty || suspect?.tables);
   if (waived) {
     await ask(cluster, id, { method: "verify.waive", params: {}, action: "store the result" });
   }
   if (report.classes.length === 0) {
     return waived
-      ? [`${id} may become primary, although it may lack rows that are in no binary log`]
+      ? [`${id} may become primary, although it may lack rows`]
       : [`${id} has no errant transactions`];
   }
   const pair = primary === null || primary.id === id ? null : { ...request, primary };

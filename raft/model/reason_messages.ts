@@ -97,7 +97,7 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   diverged: ({ node, transactions }) =>
     `errant transactions may have changed data on ${node}: ${transactions}`,
   rows_unverified: ({ node }) =>
-    `${node} joined empty, and no verification has shown that it has all rows`,
+    `${node} may lack rows, because it joined empty or its tables outside InnoDB are not repaired yet`,
   freeze_failed: ({ cause }) => `could not stop the replication receiver: ${reasonMessage(cause)}`,
   promotion_failed: ({ cause }) => `the promotion failed: ${reasonMessage(cause)}`,
   last_promotion_failed: ({ cause }) => `the last promotion failed: ${reasonMessage(cause)}`,

@@ -1,4 +1,5 @@
 /** Conditions that an operator can wait for. Each returns null if it holds, otherwise what is missing. */
+import { lacksRows } from "../../schemas/verify.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import {
   type ClusterView,
@@ -334,7 +335,7 @@ export function nodesVote(ids: readonly string[]): Condition {
     if (without !== undefined) return `${without} is not a voter yet`;
     const promotion = ids.includes(leader) ? primaryServesClients(gathered) : null;
     const unverified = statusesOf(gathered.nodes).find(({ id, suspect }) =>
-      ids.includes(id) && suspect?.startedEmpty
+      ids.includes(id) && lacksRows(suspect)
     );
     const comparison = unverified && `the rows of ${unverified.id} are not verified yet`;
     return replicate(ids, gathered) ?? acknowledge(ids, gathered) ?? comparison ?? promotion ??

@@ -353,7 +353,7 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
     };
   }
   if (["", id].includes(view.leader)) {
-    const what = "it joined empty, and may lack rows that are in no binary log. Start another " +
+    const what = "it may lack rows that its GTID set does not show. Start another " +
       "server; only if all others are lost, accept its data as it is";
     remedies.rows_unverified = remedy(what, `xenon errant accept ${id} --force`);
   }

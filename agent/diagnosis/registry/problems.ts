@@ -21,7 +21,7 @@ const causes = {
   unlogged_missing: "Lacks rows that a primary wrote without the binary log",
   replication_held: "Replication was stopped by an operator",
   replica_delayed: "A delayed replica is not promoted",
-  rows_unverified: "Joined empty, and is not promoted before a verification",
+  rows_unverified: "May lack rows, and is not promoted before a verification or repair",
   replica_lagging: "Replication lags",
   paused: "The pause prevents a failover",
   state_file_new: "The state file is lost",

@@ -9,7 +9,9 @@ import { Connection } from "../../../mysql/client/client.ts";
 import { loginMsMax } from "../../../mysql/client/slow_logins.ts";
 import { DatabaseError, tlsFailed } from "../../../mysql/client/client_error.ts";
 import { formatAddress, messageOf } from "../../../lib/text.ts";
-import { integer, rowsOf } from "../../../mysql/sql/rows.ts";
+import { listFileTables } from "../../../mysql/facts/engines.ts";
+import { clonePrivileges, lockPrivileges } from "../../../mysql/operations/clone_donor.ts";
+import { readVersion } from "../../../mysql/version.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { libraryProblem } from "../../../mysql/server/server_directories.ts";
 import { CaFile, type SourceTransport } from "../../../mysql/replication/source_tls.ts";
@@ -17,6 +19,7 @@ import { type CloneOffer, packetProblems, versionProblem } from "./offer.ts";
 import {
   type Copied,
   type CopyControl,
+  type CopyDonor,
   type CopyMethod,
   type CopyRequest,
   DonorUnreachable,
@@ -41,20 +44,33 @@ export interface CloneOptions {
   readonly mysqld: string;
   /** The agent's state directory, which caches the scratch server's template. */
   readonly ownDirectory: string;
-  /** The donor account with BACKUP_ADMIN. Every node can derive its password. */
+  /** The donor account with `clonePrivileges`. Every node can derive its password. */
   readonly account: { readonly user: string; readonly password: string };
   /** The TLS settings for a donor. */
   readonly transport: (donor: CopyRequest["donor"]) => Promise<SourceTransport>;
   /** Asks the donor's agent to load the plugin and report its settings. */
   readonly offer: (donor: string, control: CopyControl) => Promise<CloneOffer>;
   /** Asks a member's agent to have the account created on the primary. */
-  readonly admit: (member: string) => Promise<void>;
+  readonly admit: (member: string, missing: readonly string[]) => Promise<void>;
   /** The GTID set of a donor that may be a lagging replica. */
   readonly position?: (donor: string) => Promise<string>;
   /** Of the real server. */
   readonly variables: () => Promise<ServerVariables>;
   /** This member, if it can be the donor. */
   readonly local?: LocalServer;
+  /** Adds the rows of tables outside InnoDB. False if there are none. */
+  readonly complete: (clone: UnfinishedClone, control: CopyControl) => Promise<boolean>;
+}
+
+export interface UnfinishedClone {
+  readonly request: CopyRequest;
+  readonly mysqld: string;
+  /** Of this host's server. */
+  readonly variables: ServerVariables;
+  readonly isolation: Isolation;
+  readonly login: CloneOptions["account"] & CopyDonor["mysql"] & {
+    readonly transport: SourceTransport;
+  };
 }
 
 const statementMs = 30_000;
@@ -95,11 +111,15 @@ export function createClone(options: CloneOptions): CopyMethod {
       const own = local?.id === request.donor.id
         ? await cloneLocally(local, request, control)
         : null;
-      if (own !== null) return own;
-      const copied = await early.follow(request, control);
+      const copied = own ?? await early.follow(request, control);
+      const variables = await options.variables();
+      const used = isolation ?? await isolateServer(variables, { ...request, sharesKeys: false });
+      const login = await loginTo(options, await routed(request));
+      const clone = { request, mysqld: options.mysqld, variables, isolation: used, login };
+      const hasFileTables = await options.complete(clone, control);
       // Not earlier: a running server would overwrite the new key with the keys in its memory.
-      await isolation?.storeKeys();
-      return copied;
+      await used.storeKeys();
+      return { ...copied, hasFileTables };
     },
     abandon: async ({ workDirectory, target, inPlace }) => {
       await early.end();
@@ -151,12 +171,13 @@ async function ensureAccount(
   request: CopyRequest,
   control: CopyControl,
 ): Promise<void> {
-  if (await mayClone(options, request)) return;
-  await options.admit(request.donor.id);
+  const missing = await missingPrivileges(options, request);
+  if (missing.length === 0) return;
+  await options.admit(request.donor.id, missing);
   const { id } = request.donor;
   const stalled = stallTimer(performance, admittedMs);
   const elapsed = stopwatch();
-  for (let polls = 1; !await mayClone(options, request); polls++) {
+  for (let polls = 1; (await missingPrivileges(options, request)).length > 0; polls++) {
     if (stalled(await options.position?.(id)) || elapsed() > 1_000 * secondsBehindMax) {
       throw new Error(
         `The account "${options.account.user}" did not reach the donor ${id}: check replication on the donor`,
@@ -171,26 +192,36 @@ async function ensureAccount(
   }
 }
 
-/** False if the account is missing or lacks BACKUP_ADMIN. Other failures throw. */
-async function mayClone(options: CloneOptions, { donor }: CopyRequest): Promise<boolean> {
+async function loginTo(options: CloneOptions, { donor }: CopyRequest) {
   const transport = await options.transport(donor).catch((error) => {
     throw new DonorUnreachable(messageOf(error));
   });
+  // CLONE verifies the donor's CA, but not its name.
+  const mode = transport.mode === "VERIFY_IDENTITY" ? "VERIFY_CA" : transport.mode;
+  return { ...options.account, ...donor.mysql, transport: { ...transport, mode } };
+}
+
+/** All of them if the account is missing. Other failures throw. */
+async function missingPrivileges(
+  options: CloneOptions,
+  request: CopyRequest,
+): Promise<readonly string[]> {
+  const { donor } = request;
+  const login = await loginTo(options, request);
   try {
     await using connection = await Connection.connect({
-      ...options.account,
-      ...donor.mysql,
-      // CLONE verifies the donor's CA, but not its name.
-      transport: transport.mode === "VERIFY_IDENTITY"
-        ? { ...transport, mode: "VERIFY_CA" }
-        : transport,
+      ...login,
       connectMs: loginMsMax,
       programName: "xenon-job",
     });
-    const sql = "SELECT COUNT(*) AS granted FROM information_schema.USER_PRIVILEGES " +
-      "WHERE PRIVILEGE_TYPE = 'BACKUP_ADMIN'";
-    const [row = {}] = rowsOf(await connection.query(sql, { deadlineMs: statementMs }));
-    return integer(row, "granted") > 0;
+    const query = (sql: string, deadlineMs = statementMs) => connection.query(sql, { deadlineMs });
+    const rows = await query(
+      "SELECT PRIVILEGE_TYPE AS name FROM information_schema.USER_PRIVILEGES",
+    );
+    const missing = clonePrivileges.filter((name) => !rows.some((row) => row.name === name));
+    const isOptional = missing.length > 0 && missing.every((name) => lockPrivileges.includes(name));
+    const server = { query, version: await readVersion(query) };
+    return isOptional && (await listFileTables(server)).length === 0 ? [] : missing;
   } catch (error) {
     if (!(error instanceof DatabaseError) || error.kind === "sql") throw error;
     if (error.code === tlsFailed) {
@@ -198,7 +229,7 @@ async function mayClone(options: CloneOptions, { donor }: CopyRequest): Promise<
         `${error.message}: a copy needs TLS, so check the certificate of ${donor.id}`,
       );
     }
-    if (error.kind === "denied") return false;
+    if (error.kind === "denied") return clonePrivileges;
     throw new DonorUnreachable(
       `${error.message}: open port ${donor.mysql.port} between all members, and check bind_address`,
     );

@@ -10,6 +10,7 @@ import { packTableList, readTableList } from "../../../../backup/physical/table_
 import { readInventory } from "../../../../backup/physical/inventory.ts";
 import type { ClusterState, Host } from "../../../../backup/job/ports.ts";
 import type { RebuildOptions, RebuildRequest } from "../../../../backup/rebuild/checks.ts";
+import { completeClone } from "../../../../backup/table_sync/complete_clone.ts";
 import { settingsOfHost, startOptions } from "../../../../backup/temporary/server_settings.ts";
 import { isolateServer } from "../../../../backup/temporary/isolation.ts";
 import { checkMemoryBytes, startOnce } from "../../../../backup/physical/start_once.ts";
@@ -48,8 +49,12 @@ export function seedOptions(
     account: { user: request.user, password: request.password },
     transport: () => Promise.resolve(request.transport),
     offer,
-    admit: () =>
-      Promise.reject(new Error(`Grant BACKUP_ADMIN to "${request.user}" directly, without a role`)),
+    admit: (_, missing) => {
+      const grant = `GRANT ${missing.join(", ")} ON *.*`;
+      const account = `"${request.user}" itself, and not a role`;
+      return Promise.reject(new Error(`On the source, run ${grant} for ${account}`));
+    },
+    complete: completeClone,
     variables: host.variables,
   });
   const base = request.erase ? emptyData(context, host) : clone;

@@ -2,12 +2,9 @@
 import * as v from "valibot";
 import { makeOpenDirectory } from "../../../../lib/files.ts";
 import { realDirectories } from "../../../../backup/files/real_directories.ts";
-import { readInventory } from "../../../../backup/physical/inventory.ts";
-import { uncopiedTables } from "../../../../backup/physical/copy_losses.ts";
 import { DamagedPages } from "../../../../backup/physical/copy_method.ts";
 import type { Upload } from "../../../../backup/repository/backups.ts";
 import type { BackupOptions } from "../../../../backup/local/request.ts";
-import { watchTables } from "../../../../backup/local/idle_tables.ts";
 import { takeBackup } from "../../../../backup/local/take_backup.ts";
 import { reservedBytes } from "../../../../backup/restore/replay.ts";
 import { guardUndoSpace } from "../../../../backup/restore/undo_guard.ts";
@@ -146,13 +143,7 @@ async function copy(
     retention: { keepCount: 0, keepDays: 0 },
     reserveBytes: reservedBytes,
     storesKeys: settingsIn(config).keyFile !== null,
-    watchTables: async (method) => {
-      const ask = (sql: string) => query(context, sql);
-      const tables = local
-        ? uncopiedTables(await readInventory(ask, { complete: true }), method)
-        : [];
-      return await watchTables(ask, tables);
-    },
+    skipsMemory: true,
   }, {
     ...task,
     request: {

@@ -7,6 +7,7 @@ import { createCopyCalls } from "./copy_calls.ts";
 import { createClone } from "../../../../backup/physical/clone/clone.ts";
 import type { SourceTransport } from "../../../../mysql/replication/source_tls.ts";
 import type { CopyMethod, CopyRequest } from "../../../../backup/physical/copy_method.ts";
+import { completeClone } from "../../../../backup/table_sync/complete_clone.ts";
 import { Sender } from "./sender.ts";
 import { createXtrabackupMethod, type XtrabackupOptions } from "./xtrabackup_method.ts";
 import { Receiving } from "../../../../backup/physical/xtrabackup/receiving.ts";
@@ -34,6 +35,7 @@ export function copyMethods(
       position,
       variables,
       local: localServer(context),
+      complete: completeClone,
     }),
     createXtrabackupMethod(xtrabackupOptions(context)),
   ];

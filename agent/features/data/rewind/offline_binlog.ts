@@ -4,7 +4,6 @@
  * new schemas, and truncates last.
  */
 import { makeDirectory, syncDirectory } from "../../../../backup/files/trees.ts";
-import { entryOf } from "../../../../backup/local/idle_tables.ts";
 import { count, formatLine, type GtidSet } from "../../../../mysql/gtid.ts";
 import type { ServerDirectories } from "../../../../mysql/server/server_variables.ts";
 import { has } from "../../../../mysql/capabilities.ts";
@@ -12,6 +11,7 @@ import { parseVersion, type Version } from "../../../../mysql/version.ts";
 import type { OfflineBinlog } from "./rewind.ts";
 import { readRewindRecord, type RewindRecord } from "../../../schemas/node.ts";
 import { isWritable } from "../../../host/files.ts";
+import { readdir } from "node:fs/promises";
 import { basename } from "node:path";
 import { openLogFile } from "../../../../mysql/binary_log/files.ts";
 import { readTail, summarizeLog } from "../../../../mysql/binary_log/tail.ts";
@@ -150,7 +150,7 @@ async function schemaDirectories(data: string, schemas: readonly string[]): Prom
     if (/\P{ASCII}/u.test(schema) && !await unlessMissing(Deno.stat(`${data}/${uuidFile}`))) {
       throw new Error(`the directory of the new schema ${JSON.stringify(schema)} is not known`);
     }
-    const entry = `${data}/${await entryOf(data, schema, "")}`;
+    const entry = `${data}/${await entryOf(data, schema)}`;
     // MySQL adds this suffix to the names of Windows devices, such as "aux".
     for (const path of [entry, `${entry}@@@`]) {
       const files = await unlessMissing(Array.fromAsync(Deno.readDir(path)));
@@ -159,6 +159,20 @@ async function schemaDirectories(data: string, schemas: readonly string[]): Prom
     }
   }
   return paths;
+}
+
+/** MySQL encodes a character as "@" and its code, but many non-ASCII letters as "@" and two characters. */
+async function entryOf(directory: string, name: string): Promise<string> {
+  const encoded = name.replace(
+    /\W/g,
+    (character) => `@${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+  const pattern = encoded.replace(/@(?!00[0-7])..../g, "($&|@..)");
+  if (pattern === encoded) return encoded;
+  const expression = new RegExp(`^${pattern}$`);
+  const found = (await readdir(directory)).filter((entry) => expression.test(entry));
+  if (found.length !== 1) throw new Error(`${found.length} files match "${name}"`);
+  return found[0]!;
 }
 
 interface Kept {

@@ -398,8 +398,11 @@ export class Rewind {
     // Readers outside the cluster may have received the rewound transactions.
     const readers = (store.current.memory.readers ?? []).map(readerName);
     await recordDiscarded(store, extra);
-    const { suspicion, awaitsComparison } = store.current.memory;
-    if (suspicion || awaitsComparison) await store.remember({ rewoundUuid: known.durable.origin });
+    const { suspicion, awaitsComparison, rewoundTables } = store.current.memory;
+    await store.remember({
+      ...(suspicion || awaitsComparison) && { rewoundUuid: known.durable.origin },
+      rewoundTables: { ...rewoundTables, ...cut.keepsRows && { differ: true } },
+    });
     const directory = await dead.cut(cut, readers);
     const gtids = formatLine(cut.gtids);
     const after = protocol.positions.subtract(before, position(gtids));

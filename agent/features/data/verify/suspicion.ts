@@ -2,14 +2,21 @@
  * Whether this server is suspect: it has replicated with a setting that skips changes, an operator
  * has skipped a transaction, a verification found a difference, or its donor was suspect. That lasts until it is verified or rebuilt.
  * A server that joined empty is suspect too, and is not even the last choice as the primary.
+ * After an unclean start, its tables outside InnoDB make it suspect until `TableChecks` has compared them.
  * A damaged page lasts until a rebuild or a sound copy, because a verification does not read every page.
  */
+import { isDeepStrictEqual } from "node:util";
 import { messageOf, truncate } from "../../../../lib/text.ts";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { serve } from "../../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
-import type { MemberResult, Suspicion } from "../../../schemas/verify.ts";
+import {
+  lacksRows,
+  type MemberResult,
+  type Suspicion,
+  type TableCheck,
+} from "../../../schemas/verify.ts";
 import { copyRowsAdvice } from "../../../operations/verify/only_copy.ts";
 import type { Context } from "../../context.ts";
 import { text } from "../../../../mysql/sql/rows.ts";
@@ -18,8 +25,15 @@ import { commands } from "../../../diagnosis/registry/commands.ts";
 
 export type SuspicionOptions = Pick<
   Context,
-  "reportFindings" | "date" | "log" | "store" | "query" | "jobs" | "node"
+  "reportFindings" | "date" | "log" | "store" | "query" | "jobs" | "node" | "self"
 >;
+
+/** What the check of the tables outside InnoDB is doing, or why it cannot end. */
+export interface TableProgress {
+  readonly text: string;
+  /** On a primary. `isSound`: that replica has had no unclean start. */
+  readonly differsFrom?: { readonly id: string; readonly isSound: boolean };
+}
 
 const skippedByHand = "a skipped transaction";
 const skippedLengthMax = 200;
@@ -28,6 +42,7 @@ export class SuspicionTracker {
   readonly #options: SuspicionOptions;
   readonly #redo: UncheckedRedo;
   #serverUuid: string | null = null;
+  #tableProgress: TableProgress | null = null;
 
   constructor(options: SuspicionOptions) {
     this.#options = options;
@@ -67,10 +82,11 @@ export class SuspicionTracker {
       );
     }
     const hasOnlyCopy = unloggedOf(this.#options) !== null;
-    this.#options.reportFindings(
-      "suspicion",
-      this.current === null ? [] : [findingOf(this.current, hasOnlyCopy)],
-    );
+    const { current } = this;
+    const finding = current?.tables && current.damaged === undefined
+      ? tableFinding(current, this.#tableProgress, this.#options.self)
+      : current && findingOf(current, hasOnlyCopy);
+    this.#options.reportFindings("suspicion", finding === null ? [] : [finding]);
   }
 
   methods(): RpcMethods {
@@ -90,10 +106,45 @@ export class SuspicionTracker {
   /** An operator lets it become the primary as it is. It stays suspect. */
   async #waive(): Promise<void> {
     const { current } = this;
+    if (current?.tables) await this.#waiveTables(current);
     if (!current?.startedEmpty) return;
     await this.#change(current.serverUuid, { startedEmpty: false });
     const message = "An operator accepted the data of this server, which joined empty";
     this.#options.log.write("warning", `${message}, without verification`, {});
+  }
+
+  /** The replicas are then repaired from a primary. */
+  async #waiveTables({ serverUuid, tables }: Suspicion): Promise<void> {
+    const { node, log } = this.#options;
+    if (node()?.isPrimary() && !tables?.skipped) await this.clearTables();
+    else await this.#change(serverUuid, { tables: { ...tables, differ: false } });
+    log.write("warning", "An operator accepted the tables outside InnoDB of this server", {});
+  }
+
+  async recordTables(serverUuid: string, more: TableCheck): Promise<void> {
+    const tables = { ...this.current?.tables, ...more };
+    if (isDeepStrictEqual(tables, this.current?.tables)) return;
+    await this.#change(serverUuid, { tables });
+    this.observe(null);
+  }
+
+  explainTables(progress: TableProgress): void {
+    // A difference stays visible while the comparison is repeated.
+    const { differsFrom } = this.#tableProgress ?? {};
+    const keeps = differsFrom && !progress.differsFrom && this.#options.node()?.isPrimary();
+    if (!keeps) this.#tableProgress = progress;
+  }
+
+  async clearTables(): Promise<void> {
+    if (this.current === null) return;
+    const { tables: _, ...rest } = this.current;
+    this.#tableProgress = null;
+    await this.#options.store.remember({ suspicion: hasCause(rest) ? rest : null });
+    this.observe(null);
+  }
+
+  async recordDifference(): Promise<void> {
+    if (this.current !== null) await this.#change(this.current.serverUuid, { differs: true });
   }
 
   async recordPages(damaged: string | null): Promise<void> {
@@ -102,9 +153,7 @@ export class SuspicionTracker {
       await this.#change(this.#serverUuid, { damaged });
     } else if (damaged === null && current?.damaged !== undefined) {
       const { damaged: _, ...rest } = current;
-      const remains = rest.differs || rest.settings.length > 0 || rest.donor !== undefined ||
-        rest.startedEmpty !== undefined;
-      await this.#options.store.remember({ suspicion: remains ? rest : null });
+      await this.#options.store.remember({ suspicion: hasCause(rest) ? rest : null });
     }
     this.observe(null);
   }
@@ -122,7 +171,7 @@ export class SuspicionTracker {
       await this.#change(serverUuid, { differs: true, ...result.extraRows && { extraRows: true } });
     }
     if (verdict === "verified" && current?.changedAt === suspectSince) {
-      const remains = current.skipping || current.damaged !== undefined;
+      const remains = current.skipping || current.damaged !== undefined || "tables" in current;
       const { startedEmpty: _, ...rest } = current;
       await store.remember({ suspicion: remains ? { ...rest, differs: false } : null });
       if (!remains) log.write("info", "This server is verified and no longer suspect", {});
@@ -186,6 +235,31 @@ export class SuspicionTracker {
     const changedAt = Math.max(date(), before.changedAt + 1);
     return store.remember({ suspicion: { ...before, ...change, serverUuid, changedAt } });
   }
+}
+
+function hasCause({ differs, settings, donor, startedEmpty, damaged, tables }: Suspicion): boolean {
+  return differs || settings.length > 0 ||
+    [donor, startedEmpty, damaged, tables].some((cause) => cause !== undefined);
+}
+
+function tableFinding(suspicion: Suspicion, progress: TableProgress | null, self: string): Finding {
+  const name = "data_suspect";
+  const { text, differsFrom } = progress ?? {};
+  if (differsFrom !== undefined) {
+    const message = `after an unclean start of this primary, ${text}`;
+    if (differsFrom.isSound) {
+      const command = commands.switchoverTo(differsFrom.id);
+      return { name, message, command, fix: `run "${command.line}"; this server is then repaired` };
+    }
+    const fix = `${differsFrom.id} has had one too: switch over to the member that has the rows, ` +
+      `or keep ${self}, and run "xenon errant accept PRIMARY --force"; the others are then repaired`;
+    return { name, message, fix };
+  }
+  const effect = lacksRows(suspicion) ? "not promoted" : "promoted last";
+  const work = suspicion.tables?.differ ? "repaired" : "compared";
+  const message = `this server is suspect and is ${effect}, until its tables outside InnoDB are ` +
+    `${work} after an unclean start${text === undefined ? "" : ` (${text})`}`;
+  return { name, message, fix: "wait; that needs a primary, and an applier without hold or delay" };
 }
 
 function findingOf(suspicion: Suspicion, hasOnlyCopy: boolean): Finding {

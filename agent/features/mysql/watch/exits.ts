@@ -25,9 +25,15 @@ export class Exits {
   readonly #options: ExitsOptions;
   #exits: readonly Exit[] = [];
   #checked: Incarnation | null = null;
+  #wasClean = false;
 
   constructor(options: ExitsOptions) {
     this.#options = options;
+  }
+
+  /** Whether the last process that had answered has completed a shutdown, as far as this agent saw. */
+  get wasClean(): boolean {
+    return this.#wasClean;
   }
 
   /** `answered` is false for a process that ended during its start. */
@@ -36,7 +42,9 @@ export class Exits {
     const { role } = state();
     // A fence may kill a former primary.
     const expected = role === "leader" || role === "fencing" || store.current.memory.stopped;
+    if (answered) this.#wasClean = false;
     const { clean = false, reason = null } = await server.readExit?.() ?? {};
+    if (answered) this.#wasClean = clean;
     if (reason === null && (clean || expected || !answered)) return;
     this.#exits = [...this.#exits, { at: clock.now(), reason }];
   }

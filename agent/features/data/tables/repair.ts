@@ -1,0 +1,184 @@
+/** Repairs this replica's tables outside InnoDB from the primary, while it keeps replicating. */
+import { Source } from "../../../../backup/table_sync/source.ts";
+import { findDifference, syncTables } from "../../../../backup/table_sync/sync_tables.ts";
+import {
+  emptyTable,
+  readDefinition,
+  type WritableTarget,
+  writerOf,
+} from "../../../../backup/table_sync/target.ts";
+import { preparePrimary } from "../../../../backup/table_import/session.ts";
+import { Connection } from "../../../../mysql/client/client.ts";
+import { keepOutOfDigests } from "../../../../mysql/client/session_settings.ts";
+import { loginMsMax } from "../../../../mysql/client/slow_logins.ts";
+import {
+  dictionaryScanMs,
+  type EngineTable,
+  listFileTables,
+  quoteTable,
+} from "../../../../mysql/facts/engines.ts";
+import type { TableRepair } from "../../../../mysql/operations/table_repair.ts";
+import { setLogBin } from "../../../../mysql/sql/binary_logging.ts";
+import { dialectOf } from "../../../../mysql/sql/dialect.ts";
+import { text } from "../../../../mysql/sql/rows.ts";
+import { storesRows, tableLabel } from "../../../../mysql/verify/table.ts";
+import { isTableChanged, TableReader } from "../../../../mysql/verify/table_reader.ts";
+import type { TableCheck } from "../../../schemas/verify.ts";
+import type { AgentContext } from "../../context.ts";
+
+export interface Repair {
+  readonly context: AgentContext;
+  readonly server: TableRepair;
+  readonly pauseApplier: () => Promise<AsyncDisposable>;
+  /** Logs in to the other member. */
+  readonly connect: () => Promise<Connection>;
+  /** Stores the state before the change that it describes. */
+  readonly record: (state: TableCheck) => Promise<void>;
+  readonly progress: (text: string) => void;
+  readonly signal: AbortSignal;
+}
+
+/** Returns the names of the tables that it has changed. */
+export async function repairTables(repair: Repair): Promise<readonly string[]> {
+  await using resources = new AsyncDisposableStack();
+  const source = resources.use(new Source(repair.connect));
+  const reader = await openReader(() => connectLocally(repair.context), repair, resources, source);
+  await reader.query(setLogBin(false));
+  await preparePrimary(reader);
+  const replica = new RepairedReplica(repair, reader, source);
+  for (const table of await replica.list()) {
+    repair.progress(`Checking ${tableLabel(table)}`);
+    if (await isDamaged(reader, table)) await replica.empty(table);
+  }
+  const list = () => replica.list();
+  return await syncTables({ ...repair, source, target: replica, list, isEmpty: false });
+}
+
+/** The name of a table that differs between this server and the other one, or null. */
+export async function compareTables(
+  repair: Repair,
+  primary: "this" | "other",
+): Promise<string | null> {
+  await using resources = new AsyncDisposableStack();
+  const local = () => connectLocally(repair.context);
+  const source = resources.use(new Source(primary === "this" ? local : repair.connect));
+  const replica = primary === "this" ? repair.connect : local;
+  const reader = await openReader(replica, repair, resources, source);
+  const catchUp = async (gtids: string, waitMs: number) => {
+    if (await reader.hasExecuted(gtids, waitMs)) return true;
+    if (await applierFailure(reader) === null) return false;
+    throw new Error("the replica's applier has stopped");
+  };
+  return await findDifference({ ...repair, source, target: { reader, catchUp } });
+}
+
+function connectLocally({ endpoint }: AgentContext): Promise<Connection> {
+  return Connection.connect({ ...endpoint, connectMs: loginMsMax, programName: "xenon-verify" });
+}
+
+async function openReader(
+  connect: () => Promise<Connection>,
+  { signal }: Repair,
+  resources: AsyncDisposableStack,
+  source: Source,
+): Promise<TableReader> {
+  const connection = resources.use(await connect());
+  const close = () => {
+    connection.destroy();
+    source.close();
+  };
+  signal.throwIfAborted();
+  signal.addEventListener("abort", close);
+  resources.defer(() => signal.removeEventListener("abort", close));
+  const reader = await TableReader.open(connection);
+  await keepOutOfDigests((sql) => reader.query(sql));
+  return reader;
+}
+
+/** Also finds a damaged index, which no comparison of rows would. */
+async function isDamaged(reader: TableReader, table: EngineTable): Promise<boolean> {
+  if (!storesRows(table)) return false;
+  const rows = await reader.query(`CHECK TABLE ${quoteTable(table)}`, 24 * dictionaryScanMs);
+  const messages = rows.map((row) => text(row, "Msg_text", "")).join();
+  if (/Lock wait timeout|Deadlock|interrupted/.test(messages)) {
+    throw new Error(`Cannot check ${tableLabel(table)}, because it is in use`);
+  }
+  return rows.at(-1)?.Msg_text !== "OK" && !messages.includes("doesn't exist");
+}
+
+/** Null while the applier runs. The messages may quote rows. */
+async function applierFailure(reader: TableReader): Promise<string | null> {
+  const dialect = dialectOf(reader.version);
+  const [status = {}] = await reader.query(dialect.showReplicaStatus);
+  const error = text(status, "Last_SQL_Error", "");
+  if (error === "" || text(status, dialect.column("Replica_SQL_Running")) !== "No") return null;
+  const workers = await reader.query(
+    "SELECT LAST_ERROR_MESSAGE AS message " +
+      "FROM performance_schema.replication_applier_status_by_worker",
+  );
+  return [error, ...workers.map((row) => text(row, "message", ""))].join("\n");
+}
+
+class RepairedReplica implements WritableTarget {
+  readonly reader: TableReader;
+  readonly #repair: Repair;
+  readonly #source: Source;
+  #tables: readonly EngineTable[] = [];
+  /** How often the applier has stopped on each table. */
+  readonly #failures = new Map<string, number>();
+
+  constructor(repair: Repair, reader: TableReader, source: Source) {
+    this.reader = reader;
+    this.#repair = repair;
+    this.#source = source;
+  }
+
+  async list(): Promise<readonly EngineTable[]> {
+    return this.#tables = await listFileTables(this.reader);
+  }
+
+  pauseApplier(): Promise<AsyncDisposable> {
+    return this.#repair.pauseApplier();
+  }
+
+  async write(work: () => Promise<void>): Promise<void> {
+    const { record, server, signal } = this.#repair;
+    await record({ differ: true });
+    signal.throwIfAborted();
+    await server.write(work, () => this.reader.connection.destroy());
+  }
+
+  async catchUp(gtids: string, waitMs: number): Promise<boolean> {
+    if (await this.reader.hasExecuted(gtids, waitMs)) return true;
+    const failure = await applierFailure(this.reader);
+    if (failure === null) return false;
+    const table = this.#tables.find(({ schema, name }) =>
+      failure.includes(` on table ${schema}.${name};`)
+    );
+    const count = (table && this.#failures.get(quoteTable(table))) ?? 0;
+    if (table === undefined || count > 1) throw new Error("its applier has stopped");
+    this.#failures.set(quoteTable(table), count + 1);
+    // An ARCHIVE table cannot replace a row that the primary never had.
+    await (count === 0 ? this.#skipMissingRows() : this.empty(table));
+    return false;
+  }
+
+  async empty(table: EngineTable): Promise<void> {
+    const definition = await readDefinition(await this.#source.reader(), table).catch((error) => {
+      if (isTableChanged(error)) return "";
+      throw error;
+    });
+    await this.#skipMissingRows();
+    {
+      await using _paused = await this.pauseApplier();
+      const write = await writerOf(this, table);
+      await write(() => emptyTable(this.reader, table, definition));
+    }
+    await this.#skipMissingRows();
+  }
+
+  async #skipMissingRows(): Promise<void> {
+    await this.#repair.record({ differ: true, skipped: true });
+    await this.#repair.server.skipMissingRows();
+  }
+}

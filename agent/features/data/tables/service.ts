@@ -1,0 +1,240 @@
+/**
+ * MyISAM, ARCHIVE and CSV tables have no crash recovery, so a server may lack their rows although it has
+ * the GTIDs. After a start that may have been unclean, a member with such tables is suspect until they
+ * equal those of a member that is not.
+ */
+import { waitUnless } from "../../../../lib/clock.ts";
+import { messageOf } from "../../../../lib/text.ts";
+import { abbreviateNames } from "../../../../backup/physical/copy_losses.ts";
+import { Connection } from "../../../../mysql/client/client.ts";
+import { loginMsMax } from "../../../../mysql/client/slow_logins.ts";
+import { listFileTables } from "../../../../mysql/facts/engines.ts";
+import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
+import { delaySecondsOf, isApplierHeld } from "../../../../mysql/replication/operator_holds.ts";
+import { serversOf } from "../../../../raft/model/quorum.ts";
+import { isLeading } from "../../../../raft/model/state.ts";
+import { parseEndpoint } from "../../../config/endpoint.ts";
+import type { NodeStatus } from "../../../schemas/status.ts";
+import type { Context } from "../../context.ts";
+import { statusOrNull } from "../../peer_calls.ts";
+import { copyAccount } from "../copies/clone_donor.ts";
+import { createCopyCalls } from "../copies/copy_calls.ts";
+import type { SuspicionTracker } from "../verify/suspicion.ts";
+import { unloggedOf } from "../verify/unlogged_record.ts";
+import type { Repair } from "./repair.ts";
+
+export interface TableCheckOptions {
+  readonly context: Context;
+  readonly suspicion: SuspicionTracker;
+  readonly replica: Pick<Repair, "server" | "pauseApplier">;
+  /** Whether this agent has seen the previous process shut down cleanly. */
+  readonly stoppedCleanly: () => boolean;
+}
+
+const callMs = 5_000;
+const retryMs = { min: 2_000, max: 300_000 };
+
+export class TableChecks {
+  readonly #options: TableCheckOptions;
+  #deciding = false;
+  #running: { readonly key: string; readonly abort: AbortController } | null = null;
+  #retry = { key: "", at: 0, ms: retryMs.min };
+
+  constructor(options: TableCheckOptions) {
+    this.#options = options;
+  }
+
+  /** The server has started, and it is not known yet whether it has such tables. */
+  get isDeciding(): boolean {
+    return this.#deciding;
+  }
+
+  stop(): void {
+    this.#running?.abort.abort();
+  }
+
+  /** The facts without the setting that a repair has made. */
+  withoutOwnSetting(facts: ServerFacts | null): ServerFacts | null {
+    if (facts === null || !this.#options.suspicion.current?.tables?.skipped) return facts;
+    return { ...facts, skipSettings: facts.skipSettings.filter((one) => !isExecMode(one)) };
+  }
+
+  /** Evaluates one poll. Null means that MySQL did not respond. */
+  observe(facts: ServerFacts | null): void {
+    const { context: { clock }, suspicion } = this.#options;
+    if (facts === null || this.#deciding) return;
+    if (this.#hasStarted(facts)) return void this.#decide(facts);
+    const key = suspicion.current?.tables ? this.#situation(facts) : null;
+    if (this.#running !== null) return void (this.#running.key === key || this.stop());
+    if (key === null || this.#retry.key === key && clock.now() < this.#retry.at) return;
+    const abort = new AbortController();
+    this.#running = { key, abort };
+    this.#check(facts, abort.signal).catch((error) => {
+      if (!abort.signal.aborted) suspicion.explainTables({ text: messageOf(error) });
+    }).finally(() => {
+      const ms = this.#retry.key === key ? Math.min(2 * this.#retry.ms, retryMs.max) : retryMs.min;
+      this.#retry = { key, at: clock.now() + ms, ms };
+      this.#running = null;
+    });
+  }
+
+  #hasStarted({ serverUuid, startedAt = 0 }: ServerFacts): boolean {
+    const { serverRun } = this.#options.context.store.current.memory;
+    return serverRun?.serverUuid !== serverUuid || serverRun.startedAt !== startedAt;
+  }
+
+  async #decide({ serverUuid, startedAt = 0, version }: ServerFacts): Promise<void> {
+    const { context, suspicion, stoppedCleanly } = this.#options;
+    const { serverRun, rewoundTables } = context.store.current.memory;
+    // Without a rewind, a new UUID means new data.
+    const mayBeUnclean = rewoundTables ??
+      (serverRun?.serverUuid === serverUuid && !stoppedCleanly());
+    this.#deciding = Boolean(mayBeUnclean);
+    this.stop();
+    try {
+      if (mayBeUnclean && (await listFileTables({ version, query: context.query })).length > 0) {
+        await suspicion.recordTables(serverUuid, rewoundTables ?? {});
+      }
+      await context.store.remember({ serverRun: { serverUuid, startedAt }, rewoundTables: null });
+    } catch (error) {
+      context.log.write(
+        "warning",
+        `Cannot list the tables outside InnoDB: ${messageOf(error)}`,
+        {},
+      );
+      await new Promise<void>((resolve) => context.clock.after(retryMs.min, resolve));
+    }
+    if (this.#deciding) context.pollNow();
+    this.#deciding = false;
+  }
+
+  /** A running check ends when this changes. Null if none is possible. */
+  #situation(facts: ServerFacts): string | null {
+    const { state: read, jobs } = this.#options.context;
+    const state = read();
+    const run = `${state.durable.term} ${facts.startedAt}`;
+    if (jobs().controlReason !== null) return null;
+    if (isLeading(state)) return `primary ${run}`;
+    if (state.role !== "follower" || state.leader === null || state.invalid) return null;
+    const waits = facts.replication === null || isApplierHeld(facts) || delaySecondsOf(facts) > 0;
+    return waits ? null : `${state.leader.id} ${run}`;
+  }
+
+  async #check(facts: ServerFacts, signal: AbortSignal): Promise<void> {
+    const { context, suspicion } = this.#options;
+    const { self, peers, store, state } = context;
+    const ids = store.current.durable.membership?.members.map(({ id }) => id) ?? [];
+    const statuses = await Promise.all(
+      ids.filter((id) => id !== self).map((id) => statusOrNull(peers, id, callMs)),
+    );
+    const others = statuses.filter((status) => status !== null)
+      .filter(({ mysql }) => mysql.state === "ALIVE");
+    const repairWith = async (other: NodeStatus): Promise<Repair> => ({
+      ...this.#options.replica,
+      context,
+      signal,
+      connect: await loginTo(context, other, signal),
+      record: (more) => suspicion.recordTables(facts.serverUuid, more),
+      progress: (text) => suspicion.explainTables({ text }),
+    });
+    const isEqual = isLeading(state())
+      ? await this.#comparePrimary(others, repairWith)
+      : await this.#repairReplica(facts, others, repairWith);
+    signal.throwIfAborted();
+    if (isEqual) await this.#finish(facts, signal);
+  }
+
+  /** A replica that has not had an unclean start is enough. Otherwise all must agree. */
+  async #comparePrimary(
+    others: readonly NodeStatus[],
+    repairWith: (other: NodeStatus) => Promise<Repair>,
+  ): Promise<boolean> {
+    const { context: { self, store }, suspicion } = this.#options;
+    const replicas = others.filter(({ leader, mysql }) => leader === self && mysql.receiverRunning);
+    const { membership } = store.current.durable;
+    const isAlone = membership === null || serversOf(membership).length === 1;
+    if (replicas.length === 0 && !isAlone) throw new Error("no replica is connected");
+    const sound = replicas.find(({ suspect }) => suspect === null);
+    const { compareTables } = await import("./repair.ts");
+    for (const other of sound ? [sound] : replicas) {
+      const table = await compareTables(await repairWith(other), "this");
+      if (table === null) continue;
+      const text = `${table} differs from that of ${other.id}`;
+      suspicion.explainTables({ text, differsFrom: { id: other.id, isSound: other === sound } });
+      return false;
+    }
+    return true;
+  }
+
+  async #repairReplica(
+    facts: ServerFacts,
+    others: readonly NodeStatus[],
+    repairWith: (other: NodeStatus) => Promise<Repair>,
+  ): Promise<boolean> {
+    const { context, suspicion } = this.#options;
+    const primary = others.find(({ role, promotion }) => role === "LEADER" && promotion === "");
+    if (primary === undefined) throw new Error("there is no primary");
+    // This server may have the rows that the primary has lost.
+    if (primary.suspect?.tables) throw new Error("those of the primary are not checked either");
+    const { compareTables, repairTables } = await import("./repair.ts");
+    const repair = await repairWith(primary);
+    const mayHaveOwnRows = unloggedOf(context) !== null || facts.filters.length > 0 ||
+      context.store.current.memory.errant !== "" || suspicion.current?.extraRows === true ||
+      primary.suspect?.differs === true;
+    if (mayHaveOwnRows) {
+      if (await compareTables(repair, "other") !== null) await suspicion.recordDifference();
+      return true;
+    }
+    const repaired = await repairTables(repair);
+    if (repaired.length === 0) return true;
+    const message = `Repaired ${
+      abbreviateNames(repaired)
+    } from ${primary.id}, after an unclean start`;
+    context.log.write("warning", message, {});
+    context.recordEvent("tables_repaired", message);
+    return true;
+  }
+
+  async #finish(facts: ServerFacts, signal: AbortSignal): Promise<void> {
+    const { context, suspicion, replica: { server } } = this.#options;
+    if (suspicion.current?.tables?.skipped) {
+      await server.stopSkipping();
+      await server.purgeBinaryLogs(facts);
+      // A poll that still shows the setting would take it for an operator's.
+      while (context.facts()?.skipSettings.some(isExecMode) !== false) {
+        await waitUnless(signal, context.clock, loginPollMs);
+      }
+    }
+    await suspicion.clearTables();
+    context.log.write("info", "The tables outside InnoDB are checked after the unclean start", {});
+    context.pollNow();
+  }
+}
+
+function isExecMode({ name }: { readonly name: string }): boolean {
+  return name.endsWith("_exec_mode");
+}
+
+const loginPollMs = 200;
+
+/** With the account for clones, which is created if it is missing or lacks a privilege. */
+async function loginTo(
+  context: Context,
+  { id, mysql }: NodeStatus,
+  signal: AbortSignal,
+): Promise<Repair["connect"]> {
+  const address = parseEndpoint(mysql.endpoint);
+  if (address === null) throw new Error(`${id} has no MySQL address`);
+  const how = { use: "rows", fresh: true, agent: id } as const;
+  const transport = await context.memberTransports.transportTo(address, how);
+  const { user, password } = copyAccount(context.secrets);
+  const login = { ...address, user, password, transport, connectMs: loginMsMax, signal };
+  const connect = () => Connection.connect({ ...login, programName: "xenon-verify" });
+  const mayLock = async () => {
+    await using connection = await connect();
+    const grants = await connection.query("SHOW GRANTS", { deadlineMs: callMs });
+    return grants.flatMap(Object.values).join().includes("LOCK TABLES");
+  };
+  if (!await mayLock().catch(() => false)) await createCopyCalls(context.peers).admit(id);
+  return connect;
+}

@@ -1,0 +1,110 @@
+/** Reads tables without snapshots from a server that is in use, each time under a short lock. */
+import type { Buffer } from "node:buffer";
+import { after } from "../../lib/real_clock.ts";
+import type { Connection } from "../../mysql/client/client.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
+import { keepOutOfDigests } from "../../mysql/client/session_settings.ts";
+import { quoteTable, type TableName } from "../../mysql/facts/engines.ts";
+import { TableReader } from "../../mysql/verify/table_reader.ts";
+import { prepareSource } from "../table_import/session.ts";
+
+/** While it is held, every change of the table is in the source's gtid_executed. */
+export interface TableLock extends AsyncDisposable {
+  /** False if the lock had already ended. */
+  release(): Promise<boolean>;
+}
+
+export type RawRow = readonly (Buffer | null)[];
+
+/** The longest that a lock is held. wait_timeout ends it even if this process hangs. */
+const lockMs = 2_000;
+/** ER_LOCK_WAIT_TIMEOUT and ER_LOCK_DEADLOCK. */
+const notGrantedErrors = [1205, 1213];
+/** Twice the usual size of a range, so that the source does not wait for the target. */
+const readAheadBytes = 16 * 2 ** 20;
+/** What a value occupies on the heap beside its bytes. */
+const valueOverhead = 200;
+
+export class Source implements AsyncDisposable {
+  readonly #connect: () => Promise<Connection>;
+  #reader: TableReader | null = null;
+  #locker: TableReader | null = null;
+  #flushes = false;
+
+  constructor(connect: () => Promise<Connection>) {
+    this.#connect = connect;
+  }
+
+  /** A result that was not read to its end closes the connection. */
+  async reader(): Promise<TableReader> {
+    if (this.#reader?.connection.usable) return this.#reader;
+    const reader = this.#reader = await TableReader.open(await this.#connect());
+    await prepareSource(reader);
+    // A query that waits for its reader keeps the table locked.
+    await reader.query("SET SESSION net_write_timeout = 60");
+    await keepOutOfDigests((sql) => reader.query(sql));
+    return reader;
+  }
+
+  /**
+   * Null if it was not granted within a second. LOCK TABLES delays nobody while it waits, but waits
+   * forever among overlapping writers. FLUSH TABLES goes before them, and waits for readers too. So
+   * each failure selects the other statement.
+   */
+  async lock(table: TableName): Promise<TableLock | null> {
+    if (!this.#locker?.connection.usable) {
+      this.#locker = await TableReader.open(await this.#connect());
+    }
+    const locker = this.#locker;
+    const unlock = async () => {
+      await locker.query("UNLOCK TABLES");
+      await locker.query("SET SESSION wait_timeout = 31536000");
+    };
+    await locker.query("SET SESSION lock_wait_timeout = 1, wait_timeout = 3");
+    const quoted = quoteTable(table);
+    try {
+      await locker.query(
+        this.#flushes ? `FLUSH TABLES ${quoted} WITH READ LOCK` : `LOCK TABLES ${quoted} READ`,
+      );
+    } catch (error) {
+      if (locker.connection.usable) await unlock();
+      if (!(error instanceof DatabaseError && notGrantedErrors.includes(error.errno))) throw error;
+      this.#flushes = !this.#flushes;
+      return null;
+    }
+    const cancel = after(lockMs, () => locker.connection.destroy());
+    let released: Promise<boolean> | undefined;
+    const release = () => released ??= unlock().then(() => true, () => false).finally(cancel);
+    return { release, [Symbol.asyncDispose]: async () => void await release() };
+  }
+
+  /** Returns once the query has begun. It then has its own lock, and sees no later change. */
+  async startReading(sql: string): Promise<AsyncIterable<RawRow> & Disposable> {
+    const { connection } = await this.reader();
+    const rows = connection.streamBytes(sql);
+    let next = await rows.next();
+    const size = (row: RawRow) =>
+      row.reduce((bytes, value) => bytes + valueOverhead + (value?.length ?? 0), 0);
+    const stream = new ReadableStream<RawRow>({
+      async pull(controller) {
+        for (; !next.done && controller.desiredSize! > 0; next = await rows.next()) {
+          controller.enqueue(next.value);
+        }
+        if (next.done) controller.close();
+      },
+    }, { highWaterMark: readAheadBytes, size });
+    return {
+      [Symbol.asyncIterator]: () => stream[Symbol.asyncIterator](),
+      [Symbol.dispose]: () => void (next.done || connection.destroy()),
+    };
+  }
+
+  /** Also ends a running call. */
+  close(): void {
+    for (const session of [this.#reader, this.#locker]) session?.connection.destroy();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const session of [this.#reader, this.#locker]) await session?.connection.close();
+  }
+}

@@ -1,0 +1,137 @@
+/** MyISAM, MERGE, ARCHIVE and CSV tables survive copies and unclean starts, while they are written. */
+import assert from "node:assert/strict";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSameData, tableChecksums } from "../../../sandbox/safety.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
+import {
+  repositorySection,
+  restoreOn,
+  untilArchived,
+} from "../recovery/repository_steps.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+import { withoutSsh } from "./copy_steps.ts";
+import { createFileTables, writeFileTables } from "./file_tables.ts";
+
+Deno.test("copies have the rows of tables outside InnoDB", async (test) => {
+  using repository = new TemporaryDirectory();
+  const edit = (config: string) =>
+    withoutSsh(config) + repositorySection(unencrypted(repository.path));
+  await using cluster = await startCluster({ edit });
+  const { primary, replica, other } = await cluster.roles();
+  await primary.sql(...createFileTables);
+
+  await test.step("a rebuild from the primary, and one from a replica", async () => {
+    {
+      await using _writes = await writeFileTables(primary);
+      await replica.xenonOk("mysql", "rebuildme", "--from", primary.id);
+      await other.xenonOk("mysql", "rebuildme", "--from", replica.id);
+    }
+    await assertSameTables(cluster, primary);
+    const accounts = "SELECT User FROM mysql.user ORDER BY 1";
+    assert.deepEqual(await other.sql(accounts), await primary.sql(accounts));
+  });
+
+  await test.step("a backup and its restore", async () => {
+    {
+      await using _writes = await writeFileTables(primary, 100_000);
+      await primary.xenonOk("backup", "now");
+    }
+    await untilArchived(primary);
+    assert.doesNotMatch(await primary.xenonOk("backup", "list"), /PARTIAL/);
+    const { checksums } = await restoreOn(primary, "--latest");
+    assert.deepEqual(checksums, await tableChecksums(primary));
+  });
+});
+
+Deno.test("tables outside InnoDB are repaired after an unclean start", async (test) => {
+  await using cluster = await startCluster();
+  const { primary, replica } = await cluster.roles();
+  await primary.sql(...createFileTables);
+  await cluster.waitApplied();
+  const uuid = await replica.sql("SELECT @@server_uuid");
+
+  await test.step("a replica has lost its last writes, and an index", async () => {
+    const synced = await readTableFiles(replica);
+    {
+      await using _writes = await writeFileTables(primary);
+      await waitForLines(replica, 20);
+      await replica.kill();
+      synced.set("counted.MYI", new Uint8Array());
+      writeTableFiles(replica, synced);
+      await replica.startAgent();
+      await replica.waitForLog(/Repaired .*old\.big/);
+      await untilChecked(replica);
+    }
+    await assertSameTables(cluster, primary);
+    assert.deepEqual(await replica.sql("SELECT @@server_uuid"), uuid);
+    assert.equal((await replica.status())?.errant, "");
+  });
+
+  await test.step("after all hosts have failed, no member overwrites another", async () => {
+    const synced = await Promise.all(cluster.nodes.map(readTableFiles));
+    await primary.sql("INSERT INTO old.counted (n) VALUES (77)");
+    await cluster.waitApplied();
+    await Promise.all(cluster.nodes.map((node) => node.kill()));
+    for (const [index, node] of cluster.nodes.entries()) {
+      if (node !== replica) writeTableFiles(node, synced[index]!);
+    }
+    await cluster.startAgents();
+    const elected = await cluster.waitForPrimary();
+    await elected.waitForStatus(({ troubles }) =>
+      JSON.stringify(troubles).includes("errant accept")
+    );
+    const kept = "SELECT n FROM old.counted WHERE n = 77";
+    assert.equal((await replica.sql(kept)).length, 1);
+    if (elected !== replica) await elected.xenonOk("cluster", "switchover", "--to", replica.id);
+    await replica.xenonOk("errant", "accept", replica.id, "--force");
+    for (const node of cluster.nodes) await untilChecked(node);
+    await assertSameTables(cluster, replica);
+    assert.equal((await primary.sql(kept)).length, 1);
+  });
+});
+
+function untilChecked(node: ClusterNode) {
+  return node.waitForStatus(({ mysql, suspect }) => mysql.state === "ALIVE" && suspect === null);
+}
+
+async function waitForLines(node: ClusterNode, count: number): Promise<void> {
+  await waitFor(async () => (await node.sql("SELECT 1 FROM old.lines_csv")).length > count);
+}
+
+/** The files as they would be on disk after a sync. */
+async function readTableFiles(node: ClusterNode): Promise<Map<string, Uint8Array>> {
+  await node.sql("FLUSH LOCAL TABLES");
+  const directory = `${node.sandbox.dataDirectory}/old`;
+  const names = [...Deno.readDirSync(directory)].map(({ name }) => name)
+    .filter((name) => /\.(MY[DI]|ARZ|CS[MV])$/.test(name));
+  return new Map(names.map((name) => [name, Deno.readFileSync(`${directory}/${name}`)]));
+}
+
+function writeTableFiles(node: ClusterNode, files: ReadonlyMap<string, Uint8Array>): void {
+  for (const [name, bytes] of files) {
+    Deno.writeFileSync(`${node.sandbox.dataDirectory}/old/${name}`, bytes);
+  }
+}
+
+async function assertSameTables(cluster: Cluster, primary: ClusterNode): Promise<void> {
+  await cluster.waitHealthy();
+  await primary.sql(
+    "INSERT INTO old.counted (n) VALUES (1)",
+    "DELETE FROM old.counted WHERE n = 1",
+  );
+  await assertSameData(cluster.nodes);
+  for (
+    const sql of [
+      "SHOW CREATE TABLE old.merged",
+      "SHOW CREATE TABLE old.counted",
+      "SELECT id FROM old.big WHERE MATCH (body) AGAINST ('word4711 word815') ORDER BY id",
+      "SELECT TRIGGER_NAME, ACTION_STATEMENT, SQL_MODE FROM information_schema.TRIGGERS " +
+      "WHERE TRIGGER_SCHEMA = 'old' ORDER BY 1",
+    ]
+  ) {
+    for (const node of cluster.nodes) assert.deepEqual(await node.sql(sql), await primary.sql(sql));
+  }
+}
