@@ -15,7 +15,7 @@ import { rebuildServer } from "./rebuild.ts";
 
 const myisam = { ...plainInventory, tables: [{ schema: "shop", name: "a`b", engine: "MyISAM" }] };
 
-Deno.test("neither --force nor an automatic rebuild copies a MyISAM table by clone", async () => {
+Deno.test("neither --force nor an automatic rebuild clones a MyISAM table with a backtick in its name", async () => {
   for (const change of [{ force: true }, { automatic: true }]) {
     const node = new FakeNode();
     node.donorInventory = myisam;

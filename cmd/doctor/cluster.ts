@@ -326,9 +326,8 @@ function checkKeptData(
   members: readonly Member[],
   keptBy: ReadonlyMap<string, readonly string[]>,
 ): readonly Finding[] {
-  const needsXtrabackup = members.some(({ diagnostics: { destination, canClone, findings } }) =>
-    (destination !== null && !canClone) ||
-    findings.some(named("unsafe_engines"))
+  const needsXtrabackup = members.some(({ diagnostics: { destination, canClone } }) =>
+    destination !== null && !canClone
   );
   const impact = needsXtrabackup
     ? "cannot send data with XtraBackup"

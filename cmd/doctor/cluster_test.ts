@@ -214,9 +214,6 @@ Deno.test("kept old data is reported once, and as a warning only if copies need 
     await check(hostWith({ rebuildTools: { ...rebuildTools, clone: false } })),
     warning,
   );
-  const otherEngines = [{ schema: "shop", name: "t", engine: "MyISAM" }];
-  const login = loginWith({ ...serverWith(), otherEngines });
-  assert.deepEqual(await check(hostWith({ rebuildTools, login })), warning);
 });
 
 Deno.test("doctor names an unreachable primary that has the only copy, as why does", async () => {

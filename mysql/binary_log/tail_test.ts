@@ -34,6 +34,8 @@ Deno.test("cutOf() truncates only a contiguous tail of errant transactions", asy
   assert.deepEqual(await cut(all, `${uuid}:5-6`), `${uuid}:5-6 at 2`);
   // Crash recovery removes a partial transaction anyway.
   assert.deepEqual(await cut([...all, logged(7, "torn")], `${uuid}:6-7`), `${uuid}:6-7 at 3`);
+  // Its rows are repaired after the start.
+  assert.deepEqual(await cut([...all, logged(7, "firm")], `${uuid}:6-7`), `${uuid}:6-7 at 3`);
   // The agent commits empty transactions and term markers.
   assert.deepEqual(await cut([...all, logged(7, "empty")], `${uuid}:6-7`), `${uuid}:6-7 at 3`);
   const marked = [...all, { gtid: `${marker}:3`, ends: "empty" }, logged(7)] as const;
@@ -44,7 +46,6 @@ Deno.test("cutOf() truncates only a contiguous tail of errant transactions", asy
       [`${uuid}:5`, all, /not at the end of its binary log/],
       [`${uuid}:2-6`, all, /not at the end of its binary log/],
       [`${uuid}:6,${other}:1`, all, /not at the end of its binary log/],
-      [`${uuid}:6-7`, [...all, logged(7, "firm")], /:7 cannot be undone: .*MyISAM/],
       [`${uuid}:6-7`, [...all, logged(7, "firmDdl")], /:7 cannot be undone/],
       [`${uuid}:6-8`, [...all, logged(7, "torn"), logged(8)], /:7 cannot be undone: .*complete/],
     ] as const

@@ -2,7 +2,7 @@
 
 import type { Connection } from "../client/client.ts";
 import { type ListenAddress, readListenAddress } from "../client/listen_address.ts";
-import { type EngineTable, outsideInnodb } from "./engines.ts";
+import { type EngineTable, fileEngines, outsideInnodb } from "./engines.ts";
 import type { ServerFacts } from "./facts.ts";
 import { globalPrivileges, missingPrivileges } from "../accounts/privileges.ts";
 import { rowsOf, text } from "../sql/rows.ts";
@@ -69,9 +69,10 @@ const keylessTablesQuery = "SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS 
   "WHERE t.TABLE_TYPE = 'BASE TABLE' AND c.CONSTRAINT_NAME IS NULL AND t.TABLE_SCHEMA NOT IN " +
   `(${systemSchemasSql}) ${firstTables}`;
 
-/** Before 8.0 the system tables are MyISAM. */
+/** The tables whose rows xenon neither copies nor repairs. */
 const otherEnginesQuery = "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ENGINE AS engine " +
-  `FROM information_schema.TABLES t WHERE TABLE_SCHEMA <> 'mysql' AND ${outsideInnodb} ${firstTables}`;
+  `FROM information_schema.TABLES t WHERE ${outsideInnodb} ` +
+  `AND UPPER(ENGINE) NOT IN ('${fileEngines.join("', '")}') ${firstTables}`;
 
 /** Null if the server does not report how its variables were set. */
 export function originsQuery(version: Version): string | null {

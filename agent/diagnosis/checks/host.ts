@@ -136,8 +136,8 @@ const serverChecks: Checks<LoggedIn> = {
     if (tables === null) return notScanned("storage engines");
     const about = tables.map(describeTable).join(", ");
     if (about === "") return null;
-    const message = "tables outside InnoDB can differ between servers after a crash or a " +
-      `failover, and rebuilds and backups by clone refuse or may omit them: ${about}`;
+    const message = "these tables can differ between servers after a restart or a failover, " +
+      `and rebuilds and backups refuse or omit them: ${about}`;
     return { message, fix: `on the primary: ${tables.map(toInnodb).join("; ")}`, about };
   },
 };

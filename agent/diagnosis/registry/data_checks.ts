@@ -173,9 +173,9 @@ export const dataChecks = {
   },
   unsafe_engines: {
     severity: "warning",
-    title: "Tables do not use InnoDB",
+    title: "Tables use MEMORY or another engine that xenon cannot copy",
     rows: "lost",
-    unprevented: "xenon does not protect tables outside InnoDB yet",
+    unprevented: "xenon neither copies nor repairs the rows of these engines",
     election: "unreported",
     remedy: "convert them on the primary",
   },

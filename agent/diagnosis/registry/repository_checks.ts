@@ -118,7 +118,7 @@ export const repositoryChecks = {
     severity: "warning",
     title: "The newest backup lacks the rows of a table",
     rows: "lost",
-    unprevented: "xenon does not protect tables outside InnoDB yet",
+    unprevented: "MySQL empties a MEMORY table at each start",
     election: "ignored",
     remedy: "convert the table to InnoDB",
   },

@@ -38,10 +38,10 @@ Deno.test("a clone loses no data silently", async (test) => {
 });
 
 const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
-  "a leader that waits for a replica is cloned once its MyISAM table is converted": ({ cluster }) =>
+  "a leader that waits for a replica is cloned with its MyISAM table": ({ cluster }) =>
     rebuildFromWaitingLeader(cluster),
 
-  "tables of other engines are named, and the printed statement removes the refusal": async (
+  "a MEMORY table is named, and the printed statement removes the refusal": async (
     { cluster, primary, replica, backups },
   ) => {
     const engines = { a: "ARCHIVE", c: "CSV", "m 1": "MyISAM", h: "MEMORY", b: "BLACKHOLE" };
@@ -58,7 +58,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     );
     await assertSameData(cluster.nodes);
     const { stdoutTail: findings } = await replica.xenon(["doctor"]);
-    assert.match(findings.replaceAll(/\s+/g, " "), /tables outside InnoDB .*shop\.h \(MEMORY\)/);
+    assert.match(findings.replaceAll(/\s+/g, " "), /these tables .*shop\.h \(MEMORY\)/);
     await using fresh = await emptyHost(cluster);
     for (
       const [node, words] of [
@@ -69,21 +69,17 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     ) {
       const said = refusal(await node.xenon(words));
       assert.match(said, /nothing was changed/);
-      const tables = ["a (ARCHIVE)", "c (CSV)", "g (MRG_MYISAM)", "h (MEMORY)", "m 1 (MyISAM)"];
-      for (const table of tables) assert.ok(said.includes(`shop.${table}`), said);
-      assert.doesNotMatch(said, /BLACKHOLE/);
+      assert.match(said, /shop\.h \(MEMORY\)/);
+      assert.doesNotMatch(said, /BLACKHOLE|MyISAM|ARCHIVE|CSV/);
     }
-    for (let left = 5; left > 0; left--) {
-      const words = [...rebuild, "--from", primary.id, "--dry-run"];
-      const said = refusal(await replica.xenon(words));
-      await primary.sql(/"(ALTER TABLE .*?)"/.exec(said)?.[1] ?? said);
-    }
+    const said = refusal(await replica.xenon([...rebuild, "--from", primary.id, "--dry-run"]));
+    await primary.sql(/"(ALTER TABLE .*?)"/.exec(said)?.[1] ?? said);
     await replica.xenonOk(...rebuild, "--from", primary.id);
     const [row] = await replica.sql("SELECT SUM(n) AS total FROM shop.`m 1`");
     assert.equal(Number(row?.["total"]), 6);
   },
 
-  "a MyISAM table that is created after the checks fails the rebuild and the backup": async (
+  "a MEMORY table that is created after the checks fails the rebuild and the backup": async (
     { cluster, primary, replica, backups },
   ) => {
     const before = await uuidOf(replica);
@@ -96,10 +92,10 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
       const running = replica.xenon([...words, "--from", primary.id]);
       const resume = await holdCopyBelow(directory, patienceMs);
       await primary.sql(
-        "CREATE TABLE shop.late (n INT) ENGINE=MyISAM",
+        "CREATE TABLE shop.late (n INT) ENGINE=MEMORY",
         "INSERT INTO shop.late VALUES (1)",
       ).finally(resume);
-      assert.match(refusal(await running), /incomplete: .*shop\.late \(MyISAM\)/);
+      assert.match(refusal(await running), /incomplete: .*shop\.late \(MEMORY\)/);
       await cluster.waitHealthy();
       await assertSameData([primary, replica]);
       await primary.sql("DROP TABLE shop.late");
@@ -132,7 +128,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   "an agent that cannot see all tables refuses, and the printed GRANT helps": async (
     { primary, replica },
   ) => {
-    await primary.sql("CREATE TABLE shop.hidden (n INT) ENGINE=MyISAM");
+    await primary.sql("CREATE TABLE shop.hidden (n INT) ENGINE=MEMORY");
     // The revoked account could not restore its own privileges.
     const local = ["SET sql_log_bin = 0", "SET GLOBAL partial_revokes = ON"];
     await primary.sql(
@@ -147,7 +143,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     const login = { user: "dba", password: "", socketPath: primary.sandbox.socket };
     const dba = () => Connection.connect({ ...login, connectMs: defaultDeadlineMs });
     await runStatements(dba(), ...local, grant);
-    assert.match(refusal(await replica.xenon(words)), /shop\.hidden \(MyISAM\)/);
+    assert.match(refusal(await replica.xenon(words)), /shop\.hidden \(MEMORY\)/);
     await runStatements(dba(), ...local, "GRANT ALL ON *.* TO root@localhost WITH GRANT OPTION");
     await primary.sql("DROP TABLE shop.hidden");
   },
@@ -156,6 +152,9 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     { cluster, replica, backups },
   ) => {
     await replica.xenonOk("mysql", "backup", "--to", backups);
+    await using complete = await emptyHost(cluster);
+    await complete.node.xenonOk("mysql", "restore", "--from", backups);
+    assert.equal((await complete.node.sql("SELECT n FROM shop.g")).length, 3);
     await addEmptyTable(`${backups}/${namesIn(backups)[0]}`, replica.sandbox.mysqld);
     await using fresh = await emptyHost(cluster);
     const restore = ["mysql", "restore", "--from", backups];
@@ -180,6 +179,6 @@ async function addEmptyTable(backup: string, mysqld: string): Promise<void> {
   await startOnce({ mysqld, options, dataDirectory, workDirectory, owner, memoryBytes: 2 ** 26 });
   Deno.removeSync(workDirectory, { recursive: true });
   const manifest = decodeManifest(Deno.readTextFileSync(`${backup}/manifest.json`));
-  const contents = await contentsOf(dataDirectory);
-  Deno.writeTextFileSync(`${backup}/manifest.json`, encodeManifest({ ...manifest, ...contents }));
+  const older = { ...manifest, ...await contentsOf(dataDirectory), hasFileTables: undefined };
+  Deno.writeTextFileSync(`${backup}/manifest.json`, encodeManifest(older));
 }

@@ -74,7 +74,10 @@ const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     const discarding = refusal(await replica.xenon([...rebuildme, "--discard-old"]));
     assert.match(discarding, /nothing was changed.*omit --discard-old/);
     const backups = `${copies.cluster.directory}/backups`;
-    assert.match(refusal(await replica.xenon(["mysql", "backup", "--to", backups])), named);
+    assert.match(
+      refusal(await replica.xenon(["mysql", "backup", "--to", backups, "--method=xtrabackup"])),
+      named,
+    );
     assert.deepEqual(namesIn(backups), []);
     const error = refusal(await replica.xenon(rebuildme));
     assert.match(error, named);

@@ -133,7 +133,7 @@ async function externalTablespaces(
   outputOf(await replica.xenon(backup));
 }
 
-/** A MyISAM table that appears after the checks makes the rebuild roll back a complete copy. */
+/** A MEMORY table that appears after the checks makes the rebuild roll back a complete copy. */
 async function failAfterCopy(
   node: ClusterNode,
   donor: ClusterNode,
@@ -141,8 +141,8 @@ async function failAfterCopy(
 ): Promise<void> {
   const running = begin();
   const resume = await holdCopyBelow(node.sandbox.dataDirectory, patienceMs);
-  await donor.sql("CREATE TABLE xenon_demo.late (n INT) ENGINE=MyISAM").finally(resume);
-  assert.match(refusal(await running), /xenon_demo\.late \(MyISAM\)/);
+  await donor.sql("CREATE TABLE xenon_demo.late (n INT) ENGINE=MEMORY").finally(resume);
+  assert.match(refusal(await running), /xenon_demo\.late \(MEMORY\)/);
   await assertRolledBack(node);
   await donor.sql("DROP TABLE xenon_demo.late");
 }

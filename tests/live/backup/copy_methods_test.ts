@@ -44,14 +44,14 @@ await testWithHosts(
       await assertSameData([primary, replica, other]);
     });
 
-    await test.step("a rebuild uses xtrabackup for other engines, and applies nothing twice", async () => {
+    await test.step("xtrabackup copies other engines, and applies nothing twice", async () => {
       const logs = `${replica.sandbox.dataDirectory}/../logs`.replace("/data/..", "");
       Deno.mkdirSync(logs);
       const lines = `log_bin=${logs}/other-name\n`;
       Deno.writeTextFileSync(`${replica.sandbox.dataDirectory}/../my.cnf`, lines, { append: true });
       await replica.xenonOk("mysql", "shutdown");
       assert.ok(await replica.serverGone());
-      const said = await replica.xenonOk("mysql", "rebuildme", "--force");
+      const said = await replica.xenonOk("mysql", "rebuildme", "--force", "--method=xtrabackup");
       assert.match(said, /^Copying data from .* with xtrabackup$/m);
       if (lags) {
         assert.match(await replica.xenonOk("jobs", "follow"), /^gtid_purged needs no change/m);
@@ -64,7 +64,15 @@ await testWithHosts(
 
     await test.step("a backup's manifest has the GTID set of its data", async () => {
       const backups = `${cluster.directory}/backups`;
-      await replica.xenonOk("mysql", "backup", "--to", backups, "--from", other.id);
+      await replica.xenonOk(
+        "mysql",
+        "backup",
+        "--to",
+        backups,
+        "--from",
+        other.id,
+        "--method=xtrabackup",
+      );
       const text = Deno.readTextFileSync(`${backups}/${namesIn(backups)[0]}/manifest.json`);
       assert.equal(decodeManifest(text).gtids, formatLine(parse(await other.executed())));
     });

@@ -1,9 +1,7 @@
 /** A replica is rebuilt from a primary that cannot commit until that replica acknowledges. */
 import assert from "node:assert/strict";
 import type { Cluster } from "../../../sandbox/cluster.ts";
-import { outputOf } from "../../../sandbox/cluster_node.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
-import { refusal } from "../backup/copy_steps.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
 
 /** The cluster must not have the account for clones yet. */
@@ -30,20 +28,15 @@ export async function rebuildFromWaitingLeader(cluster: Cluster): Promise<void> 
     return Number(row?.["Value"]) > 0;
   });
 
-  const rebuild = ["mysql", "rebuildme", `--from=${b.id}`];
-  const said = refusal(await c.xenon(rebuild));
-  const remedy = /on the donor.*? "(SET sql_log_bin = 0; .*?)"/.exec(said)?.[1];
-  assert.ok(remedy !== undefined, said);
-  await b.sql(...remedy.split("; "));
-  outputOf(await c.xenon(rebuild));
+  await c.xenonOk("mysql", "rebuildme", `--from=${b.id}`);
   const primary = await cluster.waitForPrimary();
   await primary.sql("INSERT INTO xenon_demo.probes VALUES (4)");
   await assertSameData(primary === b ? [b, c] : [c, b]);
 
-  // The former primary has neither the converted table nor the account for clones.
+  // The former primary does not have the account for clones.
   await a.startAgent();
   await cluster.waitHealthy();
-  await primary.sql("ALTER TABLE xenon_demo.old ENGINE=InnoDB");
+  await a.waitForStatus(({ suspect }) => suspect === null);
   await assertSameData([primary, a]);
   await c.xenonOk("mysql", "rebuildme", `--from=${a.id}`, "--dry-run");
   await assertSameData(cluster.nodes);

@@ -25,7 +25,7 @@ import {
 const engines = ["MyISAM", "ARCHIVE", "CSV", "MEMORY"];
 const insertIntoEach = engines.map((engine) => `INSERT INTO shop.\`in-${engine}\` VALUES (1), (2)`);
 const empty = "0 rows with checksum 0";
-const lacking = "shop.in-MEMORY (MEMORY), shop.busy (MyISAM), shop.late (MyISAM)";
+const lacking = "shop.in-MEMORY (MEMORY)";
 
 Deno.test("backups and restores continue, and report what they leave out", async (t) => {
   using repository = new TemporaryDirectory();
@@ -73,11 +73,10 @@ Deno.test("backups and restores continue, and report what they leave out", async
       const earlier = await restorePartlyOn(primary, "--latest", "--backup", complete);
       assert.match(earlier.printed, /Warning: .* empties shop\.in-MEMORY/);
       assert.deepEqual(earlier.checksums, expected.set("`shop`.`in-MEMORY`", empty));
-      expected.set("`shop`.`busy`", empty).set("`shop`.`late`", empty);
       assert.deepEqual(checksums, expected);
       assert.match(
         await primary.xenonIncomplete("backup", "drill"),
-        /equal checksums for \d+ tables, 3 not compared/,
+        /equal checksums for \d+ tables, 1 not compared/,
       );
     },
   );

@@ -98,7 +98,6 @@ export const refused: readonly Case[] = [
   [...table, "ANALYZE TABLE t"],
   [...table, "OPTIMIZE TABLE t"],
   [`CREATE TABLE t ${columns} ENGINE = MyISAM`],
-  [...myisam, "UPDATE t SET b = b + 1"],
   [...myisam, "ALTER TABLE t ADD d INT"],
   [...myisam, "RENAME TABLE t TO u"],
   [...myisam, "TRUNCATE TABLE t"],
@@ -108,5 +107,4 @@ export const refused: readonly Case[] = [
   [...myisam, `CREATE TABLE u ${columns}`, "DROP TABLE u, t"],
   [...myisam, `CREATE TABLE u ${columns}`, "RENAME TABLE u TO v, t TO w"],
   [...table, "ALTER TABLE t ENGINE = MyISAM"],
-  [...tableWith("ENGINE = MEMORY"), "DELETE FROM t WHERE a = 1"],
 ];

@@ -92,21 +92,31 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
   await test.step("commits confirmed by a shutdown are not rewound, even if my.cnf suppresses warnings", () =>
     quietShutdown(cluster));
 
+  await test.step("a MyISAM table keeps the rewound row, and is repaired", async () => {
+    const former = await cluster.waitHealthy();
+    await former.sql("CREATE TABLE shop.old (a INT) ENGINE = MyISAM", "INSERT shop.old VALUES (7)");
+    {
+      await using _sessions = await waitingCommits(former, ["INSERT INTO shop.old VALUES (1)"]);
+      await former.signalServer("SIGKILL");
+      await former.waitForLog(/Repaired shop\.old/);
+    }
+    await followsAgain(cluster, former);
+    await sameEverywhere(cluster);
+    await (await cluster.waitHealthy()).sql("DROP TABLE shop.old");
+  });
+
   await test.step("nothing is changed if an engine cannot undo the transaction", async () => {
     const former = await cluster.waitHealthy();
-    {
-      await using root = await former.root();
-      await root.query("CREATE TABLE shop.old (a INT) ENGINE = MyISAM", quick);
-    }
     const directories = keptOf(cluster, former).length;
-    await using sessions = await waitingCommits(former, ["INSERT INTO shop.old VALUES (1)"]);
+    const create = "CREATE TABLE shop.old (a INT) ENGINE = MyISAM";
+    await using sessions = await waitingCommits(former, [create]);
     void sessions;
     await former.signalServer("SIGKILL");
     await cluster.waitFor(async () => {
       const status = await former.status();
       return status?.role === "INVALID" ? status : null;
     });
-    await former.waitForLog(/WARNING.*rewind.*MyISAM/);
+    await former.waitForLog(/WARNING.*rewind.*non-transactional/);
     assert.equal(keptOf(cluster, former).length, directories);
   });
 });

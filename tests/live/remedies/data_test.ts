@@ -63,13 +63,12 @@ const steps: Steps = {
     await primary.sql("DROP TABLE shop.m");
   },
   async transactions_extra({ cluster, primary, follow }) {
-    await primary.sql("CREATE TABLE shop.old (id INT KEY) ENGINE = MyISAM");
     primary.killWatcher();
     await primary.stopAgent("SIGKILL");
     await cluster.waitForPrimary({ except: primary });
-    const unacknowledged = assert.rejects(primary.sql("INSERT shop.old VALUES (1)"), DatabaseError);
+    const create = "CREATE TABLE shop.old (id INT KEY) ENGINE = MyISAM";
+    const unacknowledged = assert.rejects(primary.sql(create), DatabaseError);
     await cluster.waitFor(async () => (await primary.sql("SELECT @@GLOBAL.gtid_owned AS g"))[0]?.g);
-    await (await cluster.waitForPrimary()).sql("DROP TABLE shop.old");
     await primary.startAgent();
     await unacknowledged;
     await primary.waitForStatus(({ role }) => role === "INVALID");

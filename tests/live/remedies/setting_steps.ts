@@ -73,7 +73,7 @@ export const settingSteps: Steps = {
         .filter(({ name }: { name: string }) => /keyless_tables|unsafe_engines/.test(name));
     await primary.sql(
       "CREATE TABLE shop.a (n INT)",
-      "CREATE TABLE shop.b (n INT KEY) ENGINE = MyISAM",
+      "CREATE TABLE shop.b (n INT KEY) ENGINE = MEMORY",
     );
     const [, engines] = await findings();
     await primary.sql("ALTER TABLE shop.a ADD PRIMARY KEY (n)", engines?.fix.split(": ")[1] ?? "");

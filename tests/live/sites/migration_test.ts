@@ -69,8 +69,9 @@ Deno.test("a plain server is cloned into an empty cluster, which keeps other dat
     "INSTALL PLUGIN clone SONAME 'mysql_clone.so'",
     "CREATE TABLE xenon_demo.old (a INT) ENGINE=MyISAM",
   );
-  await expectCommand(site, follow, { code: 1, output: /xenon_demo.*old.*load a dump/ });
-  await source.sql("DROP TABLE xenon_demo.old");
+  await source.sql("INSERT INTO xenon_demo.old VALUES (1), (2)");
+  await expectCommand(site, follow, { code: 1, output: /GRANT LOCK TABLES, RELOAD/ });
+  await source.sql("GRANT LOCK TABLES, RELOAD ON *.* TO standby");
   await primary.sql("CREATE DATABASE precious");
   await expectCommand(site, follow, { code: 1, output: /has data.*--replace/ });
   await expectCommand(site, [...follow, "--replace", "--dry-run", "-o", "json"], {
