@@ -5,6 +5,7 @@
  * which all tables were equal.
  */
 import { pause, stopwatch } from "../../lib/real_clock.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { type EngineTable, listFileTables, type TableName } from "../../mysql/facts/engines.ts";
 import { type KeyRange, nextRowCount, wholeTable } from "../../mysql/verify/checksum_sql.ts";
 import { isPerServer, storesRows, type Table, tableLabel } from "../../mysql/verify/table.ts";
@@ -17,7 +18,13 @@ import {
   type Servers,
   TableChanged,
 } from "./ranges.ts";
-import { mergeOptions, readDefinition, setMergeOptions, type WritableTarget } from "./target.ts";
+import {
+  emptyTable,
+  readDefinition,
+  withoutCounter,
+  type WritableTarget,
+  writerOf,
+} from "./target.ts";
 
 export interface Sync extends Servers<WritableTarget> {
   /** The tables have no rows yet, so the first pass copies them without a comparison. */
@@ -29,6 +36,8 @@ export interface Sync extends Servers<WritableTarget> {
 const passesMax = 8;
 /** A table that has disappeared may have been renamed. An application may also keep dropping tables. */
 const passesForDdl = 3;
+/** ER_FILE_NOT_FOUND. */
+const fileNotFound = 1017;
 const firstRows = 256;
 const rangeLength = 8 * 2 ** 20;
 const comparisonMs = 100;
@@ -122,12 +131,18 @@ async function* rangesOf(servers: Servers, table: Table) {
   }
 }
 
-/** An empty one cannot apply changes, so it gets its options before the applier starts. */
+/** A clone lacks the file that lists its tables, so it is created before the applier starts. */
 async function syncMergeTable(sync: Sync, table: Table, isEmpty: boolean): Promise<boolean> {
   const { source, target } = sync;
   if (!isEmpty) await catchUp(sync);
-  const wanted = mergeOptions(await readDefinition(await source.reader(), table));
-  if (wanted === mergeOptions(await readDefinition(target.reader, table))) return false;
-  await target.write(() => setMergeOptions(target.reader, table, wanted));
+  const wanted = await readDefinition(await source.reader(), table);
+  const own = await readDefinition(target.reader, table).catch((error) => {
+    if (error instanceof DatabaseError && error.errno === fileNotFound) return "";
+    throw error;
+  });
+  if (withoutCounter(wanted) === withoutCounter(own)) return false;
+  await using _paused = await target.pauseApplier();
+  const write = await writerOf(target, table);
+  await write(() => emptyTable(target.reader, table, wanted));
   return true;
 }

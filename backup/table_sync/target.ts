@@ -4,7 +4,7 @@ import { quoteIdentifier } from "../../mysql/sql/quote.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { createObject, readTriggers } from "../table_import/objects.ts";
 import { readBytes, runDdl, runDdlBytes, writeMs } from "../table_import/session.ts";
-import { masked, toBytes, withoutMatches } from "../table_import/sql.ts";
+import { masked, withoutMatches } from "../table_import/sql.ts";
 
 export interface ComparedTarget {
   readonly reader: TableReader;
@@ -44,6 +44,10 @@ export async function writerOf(
 
 const counter = / AUTO_INCREMENT=\d+/g;
 
+export function withoutCounter(definition: string): string {
+  return withoutMatches(definition, counter);
+}
+
 /** Also works on a table with damaged files. `definition` is that of the source. */
 export async function emptyTable(
   reader: TableReader,
@@ -52,30 +56,14 @@ export async function emptyTable(
 ): Promise<void> {
   const quoted = quoteTable(table);
   const plain = masked(definition);
-  // This engine deletes no rows, and refuses those below its counter.
-  if (/^\) ENGINE=ARCHIVE/m.test(plain)) {
+  // ARCHIVE deletes no rows, and refuses those below its counter. MERGE would empty other tables.
+  if (/^\) ENGINE=(ARCHIVE|MRG_MyISAM)/im.test(plain)) {
     await reader.query(`USE ${quoteIdentifier(table.schema)}`);
     await runDdl(reader, `DROP TABLE ${quoted}`);
-    return await runDdlBytes(reader, withoutMatches(definition, counter));
+    return await runDdlBytes(reader, withoutCounter(definition));
   }
   await runDdl(reader, `TRUNCATE TABLE ${quoted}`);
   // The source may have deleted its last rows. Setting the counter later would copy the table.
   const [next] = plain.match(counter) ?? [];
   if (next !== undefined) await reader.query(`ALTER TABLE ${quoted}${next}`, writeMs);
-}
-
-/** The options that a MERGE table stores in its file, such as "INSERT_METHOD=LAST UNION=(`a`,`b`)". */
-export function mergeOptions(definition: string): string {
-  const found = /(INSERT_METHOD=\w+ ?)?UNION=\([^)]*\)|INSERT_METHOD=\w+/.exec(masked(definition));
-  return found === null ? "" : definition.slice(found.index, found.index + found[0].length);
-}
-
-export async function setMergeOptions(
-  reader: TableReader,
-  table: TableName,
-  options: string,
-): Promise<void> {
-  await reader.query(`USE ${quoteIdentifier(table.schema)}`);
-  const alter = toBytes(`ALTER TABLE ${quoteTable(table)} INSERT_METHOD=NO UNION=()`);
-  await runDdlBytes(reader, `${alter} ${options}`);
 }
