@@ -205,7 +205,7 @@ export class Node implements RunningNode {
         .filter((note) => note !== null),
       publish: publisher.status,
       warnings: health.warnings,
-      suspect: this.#parts.suspicion.current,
+      suspect: this.#parts.tables.suspicion,
       unlogged: unloggedOf(this.#services),
       memory: store.current.memory,
       jobs: jobs(),

@@ -35,6 +35,8 @@ export interface DonorCandidate {
     readonly unlogged?: Unlogged | undefined;
     /** It lacks such changes of the primary. */
     readonly lacksUnlogged?: boolean;
+    /** Its tables outside InnoDB are known to be wrong. */
+    readonly awaitsRepair?: boolean;
     /** It is suspect because of a wrong page checksum. */
     readonly damaged?: boolean;
     /** Its crash recovery would read redo log blocks without checksums. */
@@ -116,6 +118,7 @@ export function problemOf(
   if (status.role === "INVALID") return refuse("it is INVALID (diverged from the primary)");
   if (status.errant) return refuse('it has errant transactions; see "xenon errant list"');
   if (status.lacksUnlogged) return refuse("it lacks rows that are in no binary log");
+  if (status.awaitsRepair) return refuse("its tables outside InnoDB are not repaired yet");
   if (status.uncheckedRedo) return refuse(uncheckedRedoProblem);
   if (status.backup !== "NONE" && !maySend) {
     return refuse(`it is busy (backup state ${status.backup})`);

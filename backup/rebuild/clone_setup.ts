@@ -2,6 +2,7 @@
 import * as v from "valibot";
 import { grantAdvice } from "../../mysql/accounts/advice.ts";
 import { globalPrivileges } from "../../mysql/accounts/privileges.ts";
+import { clonePrivileges } from "../../mysql/operations/clone_donor.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { integer, type Query, text } from "../../mysql/sql/rows.ts";
 import { offerQueries, readOffer } from "../physical/clone/offer.ts";
@@ -57,16 +58,18 @@ function accountProblem(grants: readonly string[]): string | null {
   const grantable = globalPrivileges(grants.filter((line) => / WITH GRANT OPTION$/.test(line)));
   const holds = (held: ReadonlySet<string>, name: string) =>
     held.has(name) || held.has("ALL PRIVILEGES");
-  const mayCreate = holds(granted, "CREATE USER") && holds(grantable.granted, "BACKUP_ADMIN");
+  const mayCreate = holds(granted, "CREATE USER") &&
+    clonePrivileges.every((name) => holds(grantable.granted, name));
   if (account === "" || mayCreate) return null;
   return `${account} cannot create the clone account: on the primary, run ` +
-    `"GRANT CREATE USER, BACKUP_ADMIN ON *.* TO ${account} WITH GRANT OPTION"`;
+    `"GRANT CREATE USER, ${clonePrivileges.join(", ")} ON *.* TO ${account} WITH GRANT OPTION"`;
 }
 
+/** The account of an earlier release has only BACKUP_ADMIN. */
 async function mayClone(query: Query, user: string): Promise<boolean> {
   const [row = {}] = await query(
     "SELECT COUNT(*) AS granted FROM information_schema.USER_PRIVILEGES " +
-      `WHERE PRIVILEGE_TYPE = 'BACKUP_ADMIN' AND GRANTEE = ${quoteString(`'${user}'@'%'`)}`,
+      `WHERE PRIVILEGE_TYPE = 'REPLICATION CLIENT' AND GRANTEE = ${quoteString(`'${user}'@'%'`)}`,
   );
   return integer(row, "granted") > 0;
 }

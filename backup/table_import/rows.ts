@@ -76,7 +76,7 @@ export async function* readLiterals(
       rowBytes += text.length;
       const sql = rowBytes <= batchBytes || text.length < 100
         ? literal(text)
-        : await sendInParts(primary, `@value${index}`, text);
+        : await sendInParts(primary, table, `@value${index}`, text);
       values.push(isJson ? jsonExpression(sql, text, types) : sql);
       if (isJson) bytes += subqueryBytes * (values.at(-1)!.split("(SELECT ").length - 1);
     }
@@ -94,14 +94,18 @@ export async function* readLiterals(
  * then pass through a temporary table. So do those of FLOAT(M,D) and DOUBLE(M,D), which may have more
  * digits after ALTER TABLE or INSERT ... SELECT: MySQL rounds a literal, but not a column.
  */
-async function prepareInsert(
+export async function prepareInsert(
   primary: TableReader,
-  { staging, computes }: PlannedTable,
-  columns: readonly DefinedColumn[],
+  { staging, computes, replaces }: Pick<PlannedTable, "staging" | "computes"> & {
+    /** For a table that has rows. The errors then quote no values. */
+    readonly replaces?: boolean;
+  },
+  columns: readonly Pick<DefinedColumn, "name" | "type" | "collation">[],
 ) {
-  const run = async (sql: string) => void await primary.query(sql, writeMs);
+  const run = async (sql: string) =>
+    void await (replaces ? primary.scan(staging, sql) : primary.query(sql, writeMs));
   const names = columns.map(({ name }) => name);
-  const insert = `INSERT INTO ${quoteTable(staging)} (${names})`;
+  const insert = `${replaces ? "REPLACE" : "INSERT"} INTO ${quoteTable(staging)} (${names})`;
   const direct = (rows: string) => run(`${insert} VALUES ${rows}`);
   const done = { [Symbol.asyncDispose]: () => Promise.resolve() };
   const rounds = columns.some(({ type }) => scaled.test(type));
@@ -139,10 +143,16 @@ async function closeTable(primary: TableReader, table: TableName): Promise<void>
 }
 
 /** As one literal, a large value would exceed max_allowed_packet or this program's heap. */
-async function sendInParts(primary: TableReader, variable: string, value: Buffer): Promise<string> {
+async function sendInParts(
+  primary: TableReader,
+  table: TableName,
+  variable: string,
+  value: Buffer,
+): Promise<string> {
   for (let start = 0; start < value.length; start += 2 * batchBytes) {
     const part = hexLiteral(value.subarray(start, start + 2 * batchBytes));
-    await primary.query(`SET ${variable} = ${start === 0 ? part : `CONCAT(${variable}, ${part})`}`);
+    const joined = start === 0 ? part : `CONCAT(${variable}, ${part})`;
+    await primary.scan(table, `SET ${variable} = ${joined}`);
   }
   const [row = {}] = await primary.query(`SELECT LENGTH(${variable}) AS bytes`);
   if (Number(row.bytes) === value.length) return variable;

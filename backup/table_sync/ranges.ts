@@ -8,7 +8,7 @@ import { quoteIdentifier } from "../../mysql/sql/quote.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import { deleteStatement, type KeyRange, rowsQuery } from "../../mysql/verify/checksum_sql.ts";
 import { type Table, tableLabel } from "../../mysql/verify/table.ts";
-import { readLiterals } from "../table_import/rows.ts";
+import { prepareInsert, readLiterals } from "../table_import/rows.ts";
 import type { Source, TableLock } from "./source.ts";
 import {
   type ComparedTarget,
@@ -114,7 +114,6 @@ export async function copyRange(
 ): Promise<number> {
   const { source, target, signal } = servers;
   const columns = await writtenColumns(source, table);
-  const replace = `REPLACE INTO ${quoteTable(table)} (${columns.map(({ name }) => name)}) VALUES `;
   return await whenLocked(servers, table, async (lock) => {
     await using _paused = await target.pauseApplier();
     const reader = await source.reader();
@@ -130,17 +129,20 @@ export async function copyRange(
     const batches = readLiterals(options, table, columns);
     let next = await batches.next();
     if (!wasLocked) return null;
+    if (empties) await emptyTable(target, table, definition);
     const write = await writerOf(target, table);
-    await write(async () => {
-      if (empties) await emptyTable(target.reader, table, definition);
-      else await target.reader.scan(table, deleteStatement(table, range));
-    });
+    if (!empties) {
+      await write(async () => void await target.reader.scan(table, deleteStatement(table, range)));
+    }
+    const computes = columns.length < table.columns.length;
+    const into = { staging: table, computes, replaces: true };
+    await using inserter = await prepareInsert(target.reader, into, columns);
     let length = 0;
     for (; !next.done; next = await batches.next()) {
       signal.throwIfAborted();
       const values = next.value.join();
       length += values.length;
-      await write(async () => void await target.reader.scan(table, replace + values));
+      await write(() => inserter.insert(values));
     }
     return length;
   });
@@ -152,5 +154,5 @@ async function writtenColumns(source: Source, table: Table) {
   const generated = rows.filter((row) => text(row, "Extra", "").includes("STORED GENERATED"))
     .map((row) => text(row, "Field"));
   return table.columns.filter(({ name }) => !generated.includes(name))
-    .map(({ name, type }) => ({ name: quoteIdentifier(name), type }));
+    .map((column) => ({ ...column, name: quoteIdentifier(column.name) }));
 }

@@ -1,5 +1,6 @@
 /** Reads tables without snapshots from a server that is in use, each time under a short lock. */
 import type { Buffer } from "node:buffer";
+import { Periodic } from "../../lib/periodic.ts";
 import { after } from "../../lib/real_clock.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
@@ -20,6 +21,8 @@ export type RawRow = readonly (Buffer | null)[];
 const lockMs = 2_000;
 /** ER_LOCK_WAIT_TIMEOUT and ER_LOCK_DEADLOCK. */
 const notGrantedErrors = [1205, 1213];
+const locksBeforeFlush = 3;
+const probeEveryMs = 30_000;
 /** Twice the usual size of a range, so that the source does not wait for the target. */
 const readAheadBytes = 16 * 2 ** 20;
 /** What a value occupies on the heap beside its bytes. */
@@ -29,10 +32,20 @@ export class Source implements AsyncDisposable {
   readonly #connect: () => Promise<Connection>;
   #reader: TableReader | null = null;
   #locker: TableReader | null = null;
-  #flushes = false;
+  /** The table whose last locks were not granted, and how many. */
+  #refused = { table: "", count: 0 };
+  readonly #watchdog: Periodic;
 
   constructor(connect: () => Promise<Connection>) {
     this.#connect = connect;
+    // A query that waits for rows would never notice that the source's host has gone.
+    let failures = 0;
+    const run = async () => {
+      const isLost = await connect().then((one) => one.close().then(() => false), isUnreachable);
+      failures = isLost ? failures + 1 : 0;
+      if (failures > 1) this.close();
+    };
+    this.#watchdog = new Periodic({ clock: { after }, run, intervalMs: probeEveryMs }).start();
   }
 
   /** A result that was not read to its end closes the connection. */
@@ -48,8 +61,8 @@ export class Source implements AsyncDisposable {
 
   /**
    * Null if it was not granted within a second. LOCK TABLES delays nobody while it waits, but waits
-   * forever among overlapping writers. FLUSH TABLES goes before them, and waits for readers too. So
-   * each failure selects the other statement.
+   * forever among overlapping writers. FLUSH TABLES goes before them, but makes new statements wait
+   * for a running query, even after its own timeout. So it is used only for a table that needs it.
    */
   async lock(table: TableName): Promise<TableLock | null> {
     if (!this.#locker?.connection.usable) {
@@ -62,16 +75,19 @@ export class Source implements AsyncDisposable {
     };
     await locker.query("SET SESSION lock_wait_timeout = 1, wait_timeout = 3");
     const quoted = quoteTable(table);
+    if (this.#refused.table !== quoted) this.#refused = { table: quoted, count: 0 };
+    const flushes = this.#refused.count === locksBeforeFlush;
     try {
       await locker.query(
-        this.#flushes ? `FLUSH TABLES ${quoted} WITH READ LOCK` : `LOCK TABLES ${quoted} READ`,
+        flushes ? `FLUSH TABLES ${quoted} WITH READ LOCK` : `LOCK TABLES ${quoted} READ`,
       );
     } catch (error) {
       if (locker.connection.usable) await unlock();
       if (!(error instanceof DatabaseError && notGrantedErrors.includes(error.errno))) throw error;
-      this.#flushes = !this.#flushes;
+      this.#refused.count = flushes ? 0 : this.#refused.count + 1;
       return null;
     }
+    if (!flushes) this.#refused.count = 0;
     const cancel = after(lockMs, () => locker.connection.destroy());
     let released: Promise<boolean> | undefined;
     const release = () => released ??= unlock().then(() => true, () => false).finally(cancel);
@@ -105,6 +121,11 @@ export class Source implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#watchdog.stop();
     for (const session of [this.#reader, this.#locker]) await session?.connection.close();
   }
+}
+
+function isUnreachable(error: unknown): boolean {
+  return error instanceof DatabaseError && ["timeout", "lost"].includes(error.kind);
 }

@@ -6,7 +6,12 @@
  */
 import { pause, stopwatch } from "../../lib/real_clock.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import { type EngineTable, listFileTables, type TableName } from "../../mysql/facts/engines.ts";
+import {
+  type EngineTable,
+  listFileTables,
+  quoteTable,
+  type TableName,
+} from "../../mysql/facts/engines.ts";
 import { type KeyRange, nextRowCount, wholeTable } from "../../mysql/verify/checksum_sql.ts";
 import { isPerServer, storesRows, type Table, tableLabel } from "../../mysql/verify/table.ts";
 import { isTableChanged } from "../../mysql/verify/table_reader.ts";
@@ -18,13 +23,7 @@ import {
   type Servers,
   TableChanged,
 } from "./ranges.ts";
-import {
-  emptyTable,
-  readDefinition,
-  withoutCounter,
-  type WritableTarget,
-  writerOf,
-} from "./target.ts";
+import { emptyTable, readDefinition, withoutCounter, type WritableTarget } from "./target.ts";
 
 export interface Sync extends Servers<WritableTarget> {
   /** The tables have no rows yet, so the first pass copies them without a comparison. */
@@ -34,7 +33,7 @@ export interface Sync extends Servers<WritableTarget> {
 }
 
 const passesMax = 8;
-/** A table that has disappeared may have been renamed. An application may also keep dropping tables. */
+/** A rename can hide a table from a pass. But an application may also keep creating and dropping tables. */
 const passesForDdl = 3;
 /** ER_FILE_NOT_FOUND. */
 const fileNotFound = 1017;
@@ -45,20 +44,24 @@ const comparisonMs = 100;
 /** Returns the names of the tables that were changed. Throws if one does not become equal. */
 export async function syncTables(sync: Sync): Promise<readonly string[]> {
   const all = new Set<string>();
+  let tables = await sync.list();
   for (let pass = 1;; pass++) {
     const changed: string[] = [];
     let sawDdl = false;
-    for (const table of await sync.list()) {
+    for (const table of tables) {
       const result = await unlessChanged(syncTable(sync, table, sync.isEmpty && pass === 1));
       if (result === null) sawDdl = true;
       else if (result) changed.push(tableLabel(table));
     }
     for (const name of changed) all.add(name);
+    await catchUp(sync);
+    const known = new Set(tables.map(quoteTable));
+    tables = await sync.list();
+    sawDdl ||= tables.some((table) => !known.has(quoteTable(table)));
     if (changed.length === 0 && !(sawDdl && pass <= passesForDdl)) return [...all];
     if (pass === passesMax) {
       throw new Error(`${changed[0]} still differs from the source after ${pass} copies`);
     }
-    await catchUp(sync);
   }
 }
 
@@ -142,7 +145,6 @@ async function syncMergeTable(sync: Sync, table: Table, isEmpty: boolean): Promi
   });
   if (withoutCounter(wanted) === withoutCounter(own)) return false;
   await using _paused = await target.pauseApplier();
-  const write = await writerOf(target, table);
-  await write(() => emptyTable(target.reader, table, wanted));
+  await emptyTable(target, table, wanted);
   return true;
 }

@@ -50,20 +50,35 @@ export function withoutCounter(definition: string): string {
 
 /** Also works on a table with damaged files. `definition` is that of the source. */
 export async function emptyTable(
-  reader: TableReader,
+  target: WritableTarget,
   table: TableName,
   definition: string,
 ): Promise<void> {
+  const { reader } = target;
   const quoted = quoteTable(table);
   const plain = masked(definition);
   // ARCHIVE deletes no rows, and refuses those below its counter. MERGE would empty other tables.
   if (/^\) ENGINE=(ARCHIVE|MRG_MyISAM)/im.test(plain)) {
-    await reader.query(`USE ${quoteIdentifier(table.schema)}`);
-    await runDdl(reader, `DROP TABLE ${quoted}`);
-    return await runDdlBytes(reader, withoutCounter(definition));
+    // The triggers can only be read from a table that opens.
+    const write = await writerOf(target, table).catch(async () => {
+      await target.write(async () => void await reader.query(repairStatement(table), writeMs));
+      return await writerOf(target, table);
+    });
+    return await write(async () => {
+      await reader.query(`USE ${quoteIdentifier(table.schema)}`);
+      await runDdl(reader, `DROP TABLE IF EXISTS ${quoted}`);
+      await runDdlBytes(reader, withoutCounter(definition));
+    });
   }
-  await runDdl(reader, `TRUNCATE TABLE ${quoted}`);
-  // The source may have deleted its last rows. Setting the counter later would copy the table.
-  const [next] = plain.match(counter) ?? [];
-  if (next !== undefined) await reader.query(`ALTER TABLE ${quoted}${next}`, writeMs);
+  await target.write(async () => {
+    await runDdl(reader, `TRUNCATE TABLE ${quoted}`);
+    // The source may have deleted its last rows. Setting the counter later would copy the table.
+    const [next] = plain.match(counter) ?? [];
+    if (next !== undefined) await reader.query(`ALTER TABLE ${quoted}${next}`, writeMs);
+  });
+}
+
+/** Of a MyISAM table, this rebuilds only the indexes. */
+export function repairStatement(table: TableName): string {
+  return `REPAIR NO_WRITE_TO_BINLOG TABLE ${quoteTable(table)} QUICK`;
 }

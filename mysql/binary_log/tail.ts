@@ -46,6 +46,9 @@ export interface LogEnd {
 const inside: ReadonlySet<number> = new Set(
   [5, 9, 13, 14, 17, 18, 19, 23, 24, 25, 28, 29, 30, 31, 32, 39],
 );
+/** A table map names its schema after eight bytes. The system tables of MySQL 5.7 are not repaired. */
+const systemSchema = /^.{9}mysql\0/s;
+const bytes = new TextDecoder("latin1");
 const unfinished = "it is not complete";
 
 /** Each waiting commit holds a connection, so there cannot be more than this. */
@@ -84,12 +87,14 @@ export async function readTail(
 ): Promise<LogEnd> {
   const last: { -readonly [Key in keyof LoggedTransaction]: LoggedTransaction[Key] }[] = [];
   let eventsSinceGtid = 0;
+  let changesSystem = false;
   await file.scan(starts[Math.max(0, starts.length - transactions)] ?? file.size, (event) => {
     const { type, start } = event;
     const transaction = last.at(-1);
     if (isGtidEvent(type)) {
       last.push({ gtid: file.gtid(event), at: start, blocker: unfinished });
       eventsSinceGtid = 0;
+      changesSystem = false;
     } else if (transaction !== undefined && !closesLog(type)) {
       const body = file.body(event, bodyBytesMax);
       const query = type === eventType.query ? readQuery(body) : null;
@@ -97,7 +102,10 @@ export async function readTail(
       if (query !== null && createsSchema.test(query.text)) transaction.schema = query.database;
       // An empty transaction, such as the agent commits, has only BEGIN before its COMMIT.
       if (eventsSinceGtid++ > 1 && commit.test(query?.text ?? "")) transaction.keepsRows = true;
-      transaction.blocker = blockerAfter(transaction.blocker, type, body);
+      changesSystem ||= type === eventType.tableMap && systemSchema.test(bytes.decode(body));
+      transaction.blocker = transaction.keepsRows && changesSystem
+        ? "it changed a non-transactional system table"
+        : blockerAfter(transaction.blocker, type, body);
     }
   });
   return { last, closed };

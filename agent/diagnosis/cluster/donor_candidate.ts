@@ -22,6 +22,7 @@ export function candidateOf(id: string, status: NodeStatus | null): DonorCandida
       ...hasWarning(status, "tls_unavailable") && { lacksTls: true },
       ...status.unlogged && { unlogged: status.unlogged },
       ...status.lacksUnlogged && { lacksUnlogged: true },
+      ...status.suspect?.tables?.differ && { awaitsRepair: true },
       damaged: status.suspect?.damaged !== undefined,
       ...hasWarning(status, "applier_stopped") &&
         { unapplied: formatLine(subtract(parse(mysql.received), parse(mysql.executed))) },

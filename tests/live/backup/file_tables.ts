@@ -24,6 +24,9 @@ export const createFileTables = [
   "CREATE TRIGGER logged AFTER INSERT ON lines_csv FOR EACH ROW INSERT INTO audit (n) VALUES (NEW.n)",
   "CREATE TRIGGER noted BEFORE INSERT ON archived FOR EACH ROW SET NEW.note = CONCAT(NEW.note, '!')",
   "INSERT INTO archived (note) VALUES ('first')",
+  "CREATE TABLE scaled (f FLOAT) ENGINE=MyISAM",
+  "INSERT INTO scaled VALUES (1.23456)",
+  "ALTER TABLE scaled MODIFY f FLOAT(7, 2)",
   "INSERT INTO lines_csv VALUES (0, 'a,\"b\"')",
 ];
 

@@ -4,11 +4,12 @@ import { findDifference, syncTables } from "../../../../backup/table_sync/sync_t
 import {
   emptyTable,
   readDefinition,
+  repairStatement,
   type WritableTarget,
-  writerOf,
 } from "../../../../backup/table_sync/target.ts";
-import { preparePrimary } from "../../../../backup/table_import/session.ts";
+import { preparePrimary, prepareSource } from "../../../../backup/table_import/session.ts";
 import { Connection } from "../../../../mysql/client/client.ts";
+import { DatabaseError } from "../../../../mysql/client/client_error.ts";
 import { keepOutOfDigests } from "../../../../mysql/client/session_settings.ts";
 import { loginMsMax } from "../../../../mysql/client/slow_logins.ts";
 import {
@@ -20,6 +21,7 @@ import {
 import type { TableRepair } from "../../../../mysql/operations/table_repair.ts";
 import { setLogBin } from "../../../../mysql/sql/binary_logging.ts";
 import { dialectOf } from "../../../../mysql/sql/dialect.ts";
+import { quoteString } from "../../../../mysql/sql/quote.ts";
 import { text } from "../../../../mysql/sql/rows.ts";
 import { storesRows, tableLabel } from "../../../../mysql/verify/table.ts";
 import { isTableChanged, TableReader } from "../../../../mysql/verify/table_reader.ts";
@@ -38,17 +40,38 @@ export interface Repair {
   readonly signal: AbortSignal;
 }
 
+interface Session {
+  readonly source: Source;
+  isWriting?: boolean;
+}
+
+type Write = WritableTarget["write"];
+
+class ApplierStopped extends Error {
+  constructor() {
+    super("the applier has stopped");
+  }
+}
+
+/** The errors of a table whose files are missing, truncated or marked as crashed. */
+const unreadableErrors = [29, 126, 127, 130, 134, 144, 145, 1017, 1030, 1034, 1194, 1195, 1877];
+/** Its indexes are rebuilt within seconds. */
+const smallBytes = 16 * 2 ** 20;
+
 /** Returns the names of the tables that it has changed. */
 export async function repairTables(repair: Repair): Promise<readonly string[]> {
   await using resources = new AsyncDisposableStack();
   const source = resources.use(new Source(repair.connect));
-  const reader = await openReader(() => connectLocally(repair.context), repair, resources, source);
+  // An end between two statements of a write could leave the table without its triggers.
+  const session = { source, isWriting: false };
+  const reader = await openReader(() => connectLocally(repair.context), repair, resources, session);
   await reader.query(setLogBin(false));
   await preparePrimary(reader);
-  const replica = new RepairedReplica(repair, reader, source);
+  const replica = new RepairedReplica(repair, reader, session);
   for (const table of await replica.list()) {
     repair.progress(`Checking ${tableLabel(table)}`);
-    if (await isDamaged(reader, table)) await replica.empty(table);
+    const write = (work: () => Promise<void>) => replica.writeIndex(work);
+    if (await isDamaged(reader, table, write)) await replica.empty(table);
   }
   const list = () => replica.list();
   return await syncTables({ ...repair, source, target: replica, list, isEmpty: false });
@@ -63,13 +86,28 @@ export async function compareTables(
   const local = () => connectLocally(repair.context);
   const source = resources.use(new Source(primary === "this" ? local : repair.connect));
   const replica = primary === "this" ? repair.connect : local;
-  const reader = await openReader(replica, repair, resources, source);
+  const reader = await openReader(replica, repair, resources, { source });
   const catchUp = async (gtids: string, waitMs: number) => {
     if (await reader.hasExecuted(gtids, waitMs)) return true;
     if (await applierFailure(reader) === null) return false;
-    throw new Error("the replica's applier has stopped");
+    throw new ApplierStopped();
   };
-  return await findDifference({ ...repair, source, target: { reader, catchUp } });
+  try {
+    const own = primary === "this" ? await source.reader() : reader;
+    const write: Write = primary === "this"
+      ? (work) => work()
+      : (work) => repair.server.write(work, () => own.connection.destroy());
+    for (const table of await listFileTables(own)) {
+      // The check blocks the writes of a primary.
+      if (primary === "this" && !await isSmall(own, table)) continue;
+      if (await isDamaged(own, table, write)) return tableLabel(table);
+    }
+    return await findDifference({ ...repair, source, target: { reader, catchUp } });
+  } catch (error) {
+    const isUnreadable = error instanceof DatabaseError && unreadableErrors.includes(error.errno);
+    if (error instanceof ApplierStopped || isUnreadable) return "a table";
+    throw error;
+  }
 }
 
 function connectLocally({ endpoint }: AgentContext): Promise<Connection> {
@@ -80,30 +118,53 @@ async function openReader(
   connect: () => Promise<Connection>,
   { signal }: Repair,
   resources: AsyncDisposableStack,
-  source: Source,
+  session: Session,
 ): Promise<TableReader> {
   const connection = resources.use(await connect());
   const close = () => {
-    connection.destroy();
-    source.close();
+    if (!session.isWriting) connection.destroy();
+    session.source.close();
   };
   signal.throwIfAborted();
   signal.addEventListener("abort", close);
   resources.defer(() => signal.removeEventListener("abort", close));
   const reader = await TableReader.open(connection);
+  await prepareSource(reader);
   await keepOutOfDigests((sql) => reader.query(sql));
   return reader;
 }
 
-/** Also finds a damaged index, which no comparison of rows would. */
-async function isDamaged(reader: TableReader, table: EngineTable): Promise<boolean> {
+/**
+ * Also finds a damaged index, which no comparison of rows would. No check finds an outdated FULLTEXT
+ * index, so a small one is rebuilt, and a large one counts as damaged unless its table was closed.
+ */
+async function isDamaged(reader: TableReader, table: EngineTable, write: Write): Promise<boolean> {
   if (!storesRows(table)) return false;
-  const rows = await reader.query(`CHECK TABLE ${quoteTable(table)}`, 24 * dictionaryScanMs);
-  const messages = rows.map((row) => text(row, "Msg_text", "")).join();
-  if (/Lock wait timeout|Deadlock|interrupted/.test(messages)) {
-    throw new Error(`Cannot check ${tableLabel(table)}, because it is in use`);
-  }
-  return rows.at(-1)?.Msg_text !== "OK" && !messages.includes("doesn't exist");
+  const run = async (sql: string) => {
+    const rows = await reader.query(sql, 24 * dictionaryScanMs);
+    const messages = rows.map((row) => text(row, "Msg_text", "")).join();
+    if (/Lock wait timeout|Deadlock|interrupted/.test(messages)) {
+      throw new Error(`Cannot check ${tableLabel(table)}, because it is in use`);
+    }
+    return { messages, isSound: rows.at(-1)?.Msg_text === "OK" };
+  };
+  const { messages, isSound } = await run(`CHECK TABLE ${quoteTable(table)}`);
+  if (!isSound) return !messages.includes("doesn't exist");
+  const indexes = await reader.query(`SHOW INDEX FROM ${quoteTable(table)}`);
+  if (!indexes.some((row) => row.Index_type === "FULLTEXT")) return false;
+  if (!await isSmall(reader, table)) return messages.includes("closed the table properly");
+  let isRebuilt = false;
+  await write(async () => void (isRebuilt = (await run(repairStatement(table))).isSound));
+  return !isRebuilt;
+}
+
+/** The session must not use cached statistics. */
+async function isSmall(reader: TableReader, { schema, name }: EngineTable): Promise<boolean> {
+  const [row = {}] = await reader.query(
+    "SELECT IFNULL(DATA_LENGTH, 0) AS bytes FROM information_schema.TABLES " +
+      `WHERE TABLE_SCHEMA = ${quoteString(schema)} AND TABLE_NAME = ${quoteString(name)}`,
+  );
+  return Number(row.bytes ?? 0) <= smallBytes;
 }
 
 /** Null while the applier runs. The messages may quote rows. */
@@ -122,15 +183,15 @@ async function applierFailure(reader: TableReader): Promise<string | null> {
 class RepairedReplica implements WritableTarget {
   readonly reader: TableReader;
   readonly #repair: Repair;
-  readonly #source: Source;
+  readonly #session: Session;
   #tables: readonly EngineTable[] = [];
   /** How often the applier has stopped on each table. */
   readonly #failures = new Map<string, number>();
 
-  constructor(repair: Repair, reader: TableReader, source: Source) {
+  constructor(repair: Repair, reader: TableReader, session: Session) {
     this.reader = reader;
     this.#repair = repair;
-    this.#source = source;
+    this.#session = session;
   }
 
   async list(): Promise<readonly EngineTable[]> {
@@ -142,10 +203,18 @@ class RepairedReplica implements WritableTarget {
   }
 
   async write(work: () => Promise<void>): Promise<void> {
-    const { record, server, signal } = this.#repair;
-    await record({ differ: true });
+    await this.#repair.record({ differ: true });
+    await this.writeIndex(work);
+  }
+
+  /** For a change that leaves the rows as they are. */
+  async writeIndex(work: () => Promise<void>): Promise<void> {
+    const { server, signal } = this.#repair;
     signal.throwIfAborted();
-    await server.write(work, () => this.reader.connection.destroy());
+    this.#session.isWriting = true;
+    await server.write(work, () => this.reader.connection.destroy())
+      .finally(() => this.#session.isWriting = false);
+    signal.throwIfAborted();
   }
 
   async catchUp(gtids: string, waitMs: number): Promise<boolean> {
@@ -156,7 +225,7 @@ class RepairedReplica implements WritableTarget {
       failure.includes(` on table ${schema}.${name};`)
     );
     const count = (table && this.#failures.get(quoteTable(table))) ?? 0;
-    if (table === undefined || count > 1) throw new Error("its applier has stopped");
+    if (table === undefined || count > 1) throw new ApplierStopped();
     this.#failures.set(quoteTable(table), count + 1);
     // An ARCHIVE table cannot replace a row that the primary never had.
     await (count === 0 ? this.#skipMissingRows() : this.empty(table));
@@ -164,15 +233,16 @@ class RepairedReplica implements WritableTarget {
   }
 
   async empty(table: EngineTable): Promise<void> {
-    const definition = await readDefinition(await this.#source.reader(), table).catch((error) => {
-      if (isTableChanged(error)) return "";
-      throw error;
-    });
+    const definition = await readDefinition(await this.#session.source.reader(), table).catch(
+      (error) => {
+        if (isTableChanged(error)) return "";
+        throw error;
+      },
+    );
     await this.#skipMissingRows();
     {
       await using _paused = await this.pauseApplier();
-      const write = await writerOf(this, table);
-      await write(() => emptyTable(this.reader, table, definition));
+      await emptyTable(this, table, definition);
     }
     await this.#skipMissingRows();
   }

@@ -15,6 +15,7 @@ import { serversOf } from "../../../../raft/model/quorum.ts";
 import { isLeading } from "../../../../raft/model/state.ts";
 import { parseEndpoint } from "../../../config/endpoint.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
+import type { Suspicion } from "../../../schemas/verify.ts";
 import type { Context } from "../../context.ts";
 import { statusOrNull } from "../../peer_calls.ts";
 import { copyAccount } from "../copies/clone_donor.ts";
@@ -47,6 +48,15 @@ export class TableChecks {
   /** The server has started, and it is not known yet whether it has such tables. */
   get isDeciding(): boolean {
     return this.#deciding;
+  }
+
+  /** For the status, by which other members decide whether to trust these tables. */
+  get suspicion(): Suspicion | null {
+    const { context, suspicion: { current } } = this.#options;
+    if (!this.#deciding) return current;
+    const serverUuid = context.facts()?.serverUuid ?? "";
+    const none = { serverUuid, changedAt: 0, settings: [], skipping: false, differs: false };
+    return { ...none, tables: {}, ...current };
   }
 
   stop(): void {
@@ -152,9 +162,10 @@ export class TableChecks {
     const { context: { self, store }, suspicion } = this.#options;
     const replicas = others.filter(({ leader, mysql }) => leader === self && mysql.receiverRunning);
     const { membership } = store.current.durable;
-    const isAlone = membership === null || serversOf(membership).length === 1;
-    if (replicas.length === 0 && !isAlone) throw new Error("no replica is connected");
     const sound = replicas.find(({ suspect }) => suspect === null);
+    const absent = (membership === null ? [] : serversOf(membership))
+      .find((id) => id !== self && !replicas.some((replica) => replica.id === id));
+    if (sound === undefined && absent !== undefined) throw new Error(`${absent} is not connected`);
     const { compareTables } = await import("./repair.ts");
     for (const other of sound ? [sound] : replicas) {
       const table = await compareTables(await repairWith(other), "this");

@@ -84,7 +84,7 @@ export class SuspicionTracker {
     const hasOnlyCopy = unloggedOf(this.#options) !== null;
     const { current } = this;
     const finding = current?.tables && current.damaged === undefined
-      ? tableFinding(current, this.#tableProgress, this.#options.self)
+      ? tableFinding(current, this.#tableProgress, this.#options)
       : current && findingOf(current, hasOnlyCopy);
     this.#options.reportFindings("suspicion", finding === null ? [] : [finding]);
   }
@@ -242,7 +242,11 @@ function hasCause({ differs, settings, donor, startedEmpty, damaged, tables }: S
     [donor, startedEmpty, damaged, tables].some((cause) => cause !== undefined);
 }
 
-function tableFinding(suspicion: Suspicion, progress: TableProgress | null, self: string): Finding {
+function tableFinding(
+  suspicion: Suspicion,
+  progress: TableProgress | null,
+  { self, node }: SuspicionOptions,
+): Finding {
   const name = "data_suspect";
   const { text, differsFrom } = progress ?? {};
   if (differsFrom !== undefined) {
@@ -259,7 +263,10 @@ function tableFinding(suspicion: Suspicion, progress: TableProgress | null, self
   const work = suspicion.tables?.differ ? "repaired" : "compared";
   const message = `this server is suspect and is ${effect}, until its tables outside InnoDB are ` +
     `${work} after an unclean start${text === undefined ? "" : ` (${text})`}`;
-  return { name, message, fix: "wait; that needs a primary, and an applier without hold or delay" };
+  const fix = node()?.isPrimary()
+    ? `wait, and start the other servers; only if one is lost, run "xenon errant accept ${self} --force"`
+    : "wait; that needs a primary, and an applier without hold or delay";
+  return { name, message, fix };
 }
 
 function findingOf(suspicion: Suspicion, hasOnlyCopy: boolean): Finding {
