@@ -13,7 +13,7 @@ import type { Source, TableLock } from "./source.ts";
 import {
   type ComparedTarget,
   emptyTable,
-  readDefinition,
+  readCreation,
   type WritableTarget,
   writerOf,
 } from "./target.ts";
@@ -117,7 +117,7 @@ export async function copyRange(
   return await whenLocked(servers, table, async (lock) => {
     await using _paused = await target.pauseApplier();
     const reader = await source.reader();
-    const definition = empties ? await readDefinition(reader, table) : "";
+    const creation = empties ? await readCreation(reader, table) : null;
     using reading = new DisposableStack();
     let wasLocked = false;
     const read = async (values: string) => {
@@ -129,7 +129,7 @@ export async function copyRange(
     const batches = readLiterals(options, table, columns);
     let next = await batches.next();
     if (!wasLocked) return null;
-    if (empties) await emptyTable(target, table, definition);
+    if (creation !== null) await emptyTable(target, table, creation);
     const write = await writerOf(target, table);
     if (!empties) {
       await write(async () => void await target.reader.scan(table, deleteStatement(table, range)));

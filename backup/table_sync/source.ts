@@ -127,5 +127,5 @@ export class Source implements AsyncDisposable {
 }
 
 function isUnreachable(error: unknown): boolean {
-  return error instanceof DatabaseError && ["timeout", "lost"].includes(error.kind);
+  return error instanceof DatabaseError && error.kind !== "denied";
 }

@@ -23,7 +23,14 @@ import {
   type Servers,
   TableChanged,
 } from "./ranges.ts";
-import { emptyTable, readDefinition, withoutCounter, type WritableTarget } from "./target.ts";
+import {
+  emptyTable,
+  needsCreation,
+  readCreation,
+  readDefinition,
+  withoutCounter,
+  type WritableTarget,
+} from "./target.ts";
 
 export interface Sync extends Servers<WritableTarget> {
   /** The tables have no rows yet, so the first pass copies them without a comparison. */
@@ -45,6 +52,11 @@ const comparisonMs = 100;
 export async function syncTables(sync: Sync): Promise<readonly string[]> {
   const all = new Set<string>();
   let tables = await sync.list();
+  // The applier could not open them.
+  for (const table of sync.isEmpty ? tables.filter(needsCreation) : []) {
+    const creation = await unlessChanged(readCreation(await sync.source.reader(), table));
+    if (creation !== null) await emptyTable(sync.target, table, creation);
+  }
   for (let pass = 1;; pass++) {
     const changed: string[] = [];
     let sawDdl = false;
@@ -101,7 +113,7 @@ async function describe({ source }: Servers, name: TableName): Promise<Table> {
 /** True if it has changed the table. */
 async function syncTable(sync: Sync, name: TableName, isEmpty: boolean): Promise<boolean> {
   const table = await describe(sync, name);
-  if (!storesRows(table)) return await syncMergeTable(sync, table, isEmpty);
+  if (!storesRows(table)) return await syncMergeTable(sync, table);
   if (!sync.isEmpty && isPerServer(table)) return false;
   let changed = false;
   let count = 0;
@@ -134,16 +146,16 @@ async function* rangesOf(servers: Servers, table: Table) {
   }
 }
 
-/** A clone lacks the file that lists its tables, so it is created before the applier starts. */
-async function syncMergeTable(sync: Sync, table: Table, isEmpty: boolean): Promise<boolean> {
+/** The list of its tables is in a file. */
+async function syncMergeTable(sync: Sync, table: Table): Promise<boolean> {
   const { source, target } = sync;
-  if (!isEmpty) await catchUp(sync);
-  const wanted = await readDefinition(await source.reader(), table);
+  await catchUp(sync);
+  const wanted = await readCreation(await source.reader(), table);
   const own = await readDefinition(target.reader, table).catch((error) => {
     if (error instanceof DatabaseError && error.errno === fileNotFound) return "";
     throw error;
   });
-  if (withoutCounter(wanted) === withoutCounter(own)) return false;
+  if (withoutCounter(wanted.definition) === withoutCounter(own)) return false;
   await using _paused = await target.pauseApplier();
   await emptyTable(target, table, wanted);
   return true;

@@ -1,8 +1,8 @@
 /** The replica whose tables are compared with those of its source, and the changes to them. */
-import { quoteTable, type TableName } from "../../mysql/facts/engines.ts";
+import { type EngineTable, quoteTable, type TableName } from "../../mysql/facts/engines.ts";
 import { quoteIdentifier } from "../../mysql/sql/quote.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { createObject, readTriggers } from "../table_import/objects.ts";
+import { createObject, readTriggers, type StoredObject } from "../table_import/objects.ts";
 import { readBytes, runDdl, runDdlBytes, writeMs } from "../table_import/session.ts";
 import { masked, withoutMatches } from "../table_import/sql.ts";
 
@@ -48,37 +48,43 @@ export function withoutCounter(definition: string): string {
   return withoutMatches(definition, counter);
 }
 
-/** Also works on a table with damaged files. `definition` is that of the source. */
-export async function emptyTable(
+/** What is needed to empty a table, as the source has it. */
+export interface Creation {
+  readonly definition: string;
+  /** Null unless the table must be dropped and created. */
+  readonly triggers: readonly StoredObject[] | null;
+}
+
+/** ARCHIVE deletes no rows, and MERGE would empty other tables. A clone has no files for either. */
+export function needsCreation({ engine }: Pick<EngineTable, "engine">): boolean {
+  return /^(ARCHIVE|MRG_MyISAM)$/i.test(engine);
+}
+
+export async function readCreation(source: TableReader, table: EngineTable): Promise<Creation> {
+  const triggers = needsCreation(table) ? await readTriggers(source, table, table) : null;
+  return { definition: await readDefinition(source, table), triggers };
+}
+
+/** Also works on a table with damaged or missing files. */
+export function emptyTable(
   target: WritableTarget,
   table: TableName,
-  definition: string,
+  { definition, triggers }: Creation,
 ): Promise<void> {
   const { reader } = target;
   const quoted = quoteTable(table);
-  const plain = masked(definition);
-  // ARCHIVE deletes no rows, and refuses those below its counter. MERGE would empty other tables.
-  if (/^\) ENGINE=(ARCHIVE|MRG_MyISAM)/im.test(plain)) {
-    // The triggers can only be read from a table that opens.
-    const write = await writerOf(target, table).catch(async () => {
-      await target.write(async () => void await reader.query(repairStatement(table), writeMs));
-      return await writerOf(target, table);
-    });
-    return await write(async () => {
+  return target.write(async () => {
+    if (triggers !== null) {
       await reader.query(`USE ${quoteIdentifier(table.schema)}`);
       await runDdl(reader, `DROP TABLE IF EXISTS ${quoted}`);
+      // ARCHIVE refuses rows below its counter.
       await runDdlBytes(reader, withoutCounter(definition));
-    });
-  }
-  await target.write(async () => {
+      for (const trigger of triggers) await createObject(reader, trigger);
+      return;
+    }
     await runDdl(reader, `TRUNCATE TABLE ${quoted}`);
     // The source may have deleted its last rows. Setting the counter later would copy the table.
-    const [next] = plain.match(counter) ?? [];
+    const [next] = masked(definition).match(counter) ?? [];
     if (next !== undefined) await reader.query(`ALTER TABLE ${quoted}${next}`, writeMs);
   });
-}
-
-/** Of a MyISAM table, this rebuilds only the indexes. */
-export function repairStatement(table: TableName): string {
-  return `REPAIR NO_WRITE_TO_BINLOG TABLE ${quoteTable(table)} QUICK`;
 }

@@ -32,7 +32,7 @@ export function isFileTable({ engine }: EngineTable): boolean {
   return fileEngines.includes(engine.toUpperCase());
 }
 
-/** MERGE tables come first. Without the system tables of MySQL 5.7, which differ between servers. */
+/** Without the system tables of MySQL 5.7, which differ between servers. */
 export async function listFileTables(
   server: {
     readonly version: Version;
@@ -44,7 +44,7 @@ export async function listFileTables(
     "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ENGINE AS engine " +
       `FROM information_schema.TABLES WHERE ${outsideInnodb} ${own}` +
       `AND UPPER(ENGINE) IN ('${fileEngines.join("', '")}') ` +
-      "ORDER BY UPPER(ENGINE) <> 'MRG_MYISAM', TABLE_SCHEMA, TABLE_NAME",
+      "ORDER BY TABLE_SCHEMA, TABLE_NAME",
     dictionaryScanMs,
   );
   return rows.map((row) => ({

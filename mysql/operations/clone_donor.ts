@@ -49,7 +49,7 @@ const accountChangeMs = 8_000;
 const connectMs = 5_000;
 
 /** A clone needs these only for tables outside InnoDB. */
-export const lockPrivileges: readonly string[] = ["LOCK TABLES", "RELOAD"];
+export const lockPrivileges: readonly string[] = ["LOCK TABLES", "RELOAD", "TRIGGER"];
 const tablePrivileges = ["SELECT", "REPLICATION SLAVE", "REPLICATION CLIENT", ...lockPrivileges];
 export const clonePrivileges: readonly string[] = ["BACKUP_ADMIN", ...tablePrivileges];
 

@@ -6,11 +6,7 @@ import { assertSameData, tableChecksums } from "../../../sandbox/safety.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { unencrypted } from "../../lab/unencrypted.ts";
-import {
-  repositorySection,
-  restoreOn,
-  untilArchived,
-} from "../recovery/repository_steps.ts";
+import { repositorySection, restoreOn, untilArchived } from "../recovery/repository_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { withoutSsh } from "./copy_steps.ts";
 import { createFileTables, writeFileTables } from "./file_tables.ts";
@@ -50,7 +46,7 @@ Deno.test("tables outside InnoDB are repaired after an unclean start", async (te
   await using cluster = await startCluster();
   const { primary, replica } = await cluster.roles();
   await primary.sql(...createFileTables);
-  await cluster.waitApplied();
+  await assertSameData(cluster.nodes);
   const uuid = await replica.sql("SELECT @@server_uuid");
 
   await test.step("a replica has lost its last writes, and an index", async () => {
@@ -73,7 +69,7 @@ Deno.test("tables outside InnoDB are repaired after an unclean start", async (te
   await test.step("after all hosts have failed, no member overwrites another", async () => {
     const synced = await Promise.all(cluster.nodes.map(readTableFiles));
     await primary.sql("INSERT INTO old.counted (n) VALUES (77)");
-    await cluster.waitApplied();
+    await assertSameData(cluster.nodes);
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     for (const [index, node] of cluster.nodes.entries()) {
       if (node !== replica) writeTableFiles(node, synced[index]!);

@@ -71,7 +71,7 @@ Deno.test("a plain server is cloned into an empty cluster, which keeps other dat
   );
   await source.sql("INSERT INTO xenon_demo.old VALUES (1), (2)");
   await expectCommand(site, follow, { code: 1, output: /GRANT LOCK TABLES, RELOAD/ });
-  await source.sql("GRANT LOCK TABLES, RELOAD ON *.* TO standby");
+  await source.sql("GRANT LOCK TABLES, RELOAD, TRIGGER ON *.* TO standby");
   await primary.sql("CREATE DATABASE precious");
   await expectCommand(site, follow, { code: 1, output: /has data.*--replace/ });
   await expectCommand(site, [...follow, "--replace", "--dry-run", "-o", "json"], {

@@ -3,8 +3,7 @@ import { Source } from "../../../../backup/table_sync/source.ts";
 import { findDifference, syncTables } from "../../../../backup/table_sync/sync_tables.ts";
 import {
   emptyTable,
-  readDefinition,
-  repairStatement,
+  readCreation,
   type WritableTarget,
 } from "../../../../backup/table_sync/target.ts";
 import { preparePrimary, prepareSource } from "../../../../backup/table_import/session.ts";
@@ -154,7 +153,8 @@ async function isDamaged(reader: TableReader, table: EngineTable, write: Write):
   if (!indexes.some((row) => row.Index_type === "FULLTEXT")) return false;
   if (!await isSmall(reader, table)) return messages.includes("closed the table properly");
   let isRebuilt = false;
-  await write(async () => void (isRebuilt = (await run(repairStatement(table))).isSound));
+  const rebuild = `REPAIR NO_WRITE_TO_BINLOG TABLE ${quoteTable(table)} QUICK`;
+  await write(async () => void (isRebuilt = (await run(rebuild)).isSound));
   return !isRebuilt;
 }
 
@@ -233,16 +233,17 @@ class RepairedReplica implements WritableTarget {
   }
 
   async empty(table: EngineTable): Promise<void> {
-    const definition = await readDefinition(await this.#session.source.reader(), table).catch(
+    const creation = await readCreation(await this.#session.source.reader(), table).catch(
       (error) => {
-        if (isTableChanged(error)) return "";
+        // The primary has dropped it, which this replica has yet to apply.
+        if (isTableChanged(error)) return { definition: "", triggers: null };
         throw error;
       },
     );
     await this.#skipMissingRows();
     {
       await using _paused = await this.pauseApplier();
-      await emptyTable(this, table, definition);
+      await emptyTable(this, table, creation);
     }
     await this.#skipMissingRows();
   }
