@@ -3,6 +3,7 @@ import {
   gtid
 } from "./shared_gtid_mod.mjs";
 import "./shared_api_gtid_mod.mjs";
+import "./shared_api_gtid_mod.mjs";
 export {
   gtid
 };
