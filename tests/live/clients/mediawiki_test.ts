@@ -132,7 +132,9 @@ async function restore({ cluster, wiki }: Scene): Promise<void> {
   const mistake = await gtidsOf(primary, `DROP DATABASE ${wikiSchema}`);
   await untilArchived(primary);
   const directory = `${cluster.directory}/restore`;
-  await replica.xenonOk("restore", "--before", mistake, "--copy", wikiSchema, "--dir", directory);
+  // MySQL logs the removal of the MyISAM table as a transaction of its own.
+  const first = mistake.replace(/-\d+$/, "");
+  await replica.xenonOk("restore", "--before", first, "--copy", wikiSchema, "--dir", directory);
 }
 
 async function undoDeletion({ cluster, wiki }: Scene): Promise<void> {
