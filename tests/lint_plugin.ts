@@ -37,6 +37,7 @@ const textQuestions = new Set(["startsWith", "endsWith", "includes", "indexOf", 
 /** Exempt: they read logs or the errors of MySQL and the runtime, or only format a message. */
 const messageReaders = [
   "agent/diagnosis/checks/vip_privileges.ts",
+  "agent/features/data/tables/repair.ts",
   "agent/features/monitoring/webhooks/post.ts",
   "agent/transport/rpc/peers.ts",
   "cmd/exit.ts",

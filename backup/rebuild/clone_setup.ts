@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import { grantAdvice } from "../../mysql/accounts/advice.ts";
 import { globalPrivileges } from "../../mysql/accounts/privileges.ts";
-import { clonePrivileges } from "../../mysql/operations/clone_donor.ts";
+import { clonePrivileges } from "../../mysql/accounts/clone_privileges.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { integer, type Query, text } from "../../mysql/sql/rows.ts";
 import { offerQueries, readOffer } from "../physical/clone/offer.ts";

@@ -181,7 +181,7 @@ function tableLister(reader: TableReader): () => Promise<readonly EngineTable[]>
     const rows = await reader.query(
       "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, UNIX_TIMESTAMP(CREATE_TIME) AS created " +
         "FROM information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_SCHEMA <> 'mysql' " +
-        "AND CREATE_TIME > NOW() - INTERVAL 1 DAY",
+        "AND CREATE_TIME > NOW() - INTERVAL 86400 SECOND",
       writeMs,
     );
     return rows.map((row) => {

@@ -6,6 +6,7 @@ import type { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { keepOutOfDigests } from "../../mysql/client/session_settings.ts";
 import { quoteTable, type TableName } from "../../mysql/facts/engines.ts";
+import { flag } from "../../mysql/sql/rows.ts";
 import { TableReader } from "../../mysql/verify/table_reader.ts";
 import { prepareSource } from "../table_import/session.ts";
 
@@ -76,7 +77,9 @@ export class Source implements AsyncDisposable {
     await locker.query("SET SESSION lock_wait_timeout = 1, wait_timeout = 3");
     const quoted = quoteTable(table);
     if (this.#refused.table !== quoted) this.#refused = { table: quoted, count: 0 };
-    const flushes = this.#refused.count === locksBeforeFlush;
+    // On a replica it would deadlock with workers that commit in order.
+    const flushes = this.#refused.count >= locksBeforeFlush &&
+      !flag((await locker.query("SELECT @@GLOBAL.read_only AS closed"))[0] ?? {}, "closed");
     try {
       await locker.query(
         flushes ? `FLUSH TABLES ${quoted} WITH READ LOCK` : `LOCK TABLES ${quoted} READ`,

@@ -3,6 +3,7 @@
  * account that recipients log in with. Manual:
  * https://dev.mysql.com/doc/refman/9.7/en/clone-plugin-remote.html
  */
+import { clonePrivileges, tablePrivileges } from "../accounts/clone_privileges.ts";
 import { createOwnAccounts } from "../accounts/own_accounts.ts";
 import { showAccount } from "../accounts/login_cache.ts";
 import { accountsQuery, anyHost, dropAccounts } from "../accounts/replication_account.ts";
@@ -47,11 +48,6 @@ const accountChangeMs = 8_000;
  * A busy donor can be slow. The agent's usual timeout is tuned for failovers and too short here.
  */
 const connectMs = 5_000;
-
-/** A clone needs these only for tables outside InnoDB. */
-export const lockPrivileges: readonly string[] = ["LOCK TABLES", "RELOAD", "TRIGGER"];
-const tablePrivileges = ["SELECT", "REPLICATION SLAVE", "REPLICATION CLIENT", ...lockPrivileges];
-export const clonePrivileges: readonly string[] = ["BACKUP_ADMIN", ...tablePrivileges];
 
 export class CloneDonor {
   readonly #parts: CloneDonorParts;

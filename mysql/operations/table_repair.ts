@@ -66,6 +66,8 @@ export class TableRepair {
 const purgeMs = 600_000;
 
 function setExecMode({ version }: ServerFacts, mode: "IDEMPOTENT" | "STRICT") {
-  const replica = has(version, "variables with replica and source") ? "replica" : "slave";
-  return statement(`SET GLOBAL ${replica}_exec_mode = '${mode}'`, `set ${replica}_exec_mode`);
+  const sql = has(version, "variables with replica and source")
+    ? `SET GLOBAL replica_exec_mode = '${mode}'`
+    : `SET GLOBAL slave_exec_mode = '${mode}'`;
+  return statement(sql, `set the applier's mode to ${mode}`);
 }

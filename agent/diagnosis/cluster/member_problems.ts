@@ -356,6 +356,8 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
     const what = "it may lack rows that its GTID set does not show. Start another " +
       "server; only if all others are lost, accept its data as it is";
     remedies.rows_unverified = remedy(what, `xenon errant accept ${id} --force`);
+  } else if (status.suspect?.tables?.differ) {
+    remedies.rows_unverified = { message: "wait until its tables outside InnoDB are repaired" };
   }
   if (status.lacksUnlogged && view.members.includes(id) && !needsRebuild && !hasLostState(status)) {
     const what = `it lacks ${describeUnlogged(status.lacksUnlogged)}, and cannot be promoted; ` +

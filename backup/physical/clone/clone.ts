@@ -10,7 +10,7 @@ import { loginMsMax } from "../../../mysql/client/slow_logins.ts";
 import { DatabaseError, tlsFailed } from "../../../mysql/client/client_error.ts";
 import { formatAddress, messageOf } from "../../../lib/text.ts";
 import { listFileTables } from "../../../mysql/facts/engines.ts";
-import { clonePrivileges, lockPrivileges } from "../../../mysql/operations/clone_donor.ts";
+import { clonePrivileges, lockPrivileges } from "../../../mysql/accounts/clone_privileges.ts";
 import { readVersion } from "../../../mysql/version.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { libraryProblem } from "../../../mysql/server/server_directories.ts";

@@ -66,6 +66,21 @@ Deno.test("tables outside InnoDB are repaired after an unclean start", async (te
     assert.equal((await replica.status())?.errant, "");
   });
 
+  await test.step("a primary that is killed under several writers returns without a rebuild", async () => {
+    const writers = await Promise.all([1, 2, 3].map((n) => writeFileTables(primary, n * 200_000)));
+    await waitForLines(primary, (await primary.sql("SELECT 1 FROM old.lines_csv")).length + 20);
+    await primary.signalServer("SIGKILL");
+    await Promise.allSettled(writers.map((writer) => writer[Symbol.asyncDispose]()));
+    const next = await cluster.waitForPrimary({ except: primary });
+    {
+      await using _first = await writeFileTables(next, 800_000);
+      await using _second = await writeFileTables(next, 1_000_000);
+      await primary.waitForLog(/are checked after the unclean start/);
+    }
+    await assertSameTables(cluster, next);
+    await next.xenonOk("cluster", "switchover", "--to", primary.id);
+  });
+
   await test.step("after all hosts have failed, no member overwrites another", async () => {
     const synced = await Promise.all(cluster.nodes.map(readTableFiles));
     await primary.sql("INSERT INTO old.counted (n) VALUES (77)");

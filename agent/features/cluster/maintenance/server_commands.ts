@@ -158,6 +158,10 @@ export class ServerCommands {
   async #startServer(report: (message: string) => void, givesUp = () => false): Promise<string> {
     const { watch, clock, store, server } = this.#options;
     await store.remember({ stopped: false, unitStop: null });
+    // The monitor may not have noticed yet that a stop has ended.
+    const isCurrent = () =>
+      watch.identity === null || server.checkProcess(watch.identity) !== "dead";
+    await this.#until(killMs, isCurrent);
     const begunAt = clock.now();
     const ran = watch.identity !== null;
     if (!ran) {

@@ -79,7 +79,10 @@ export class Leadership {
     const all = await members();
     if (due) await this.#checkMembers(all);
     for (const { id, status } of all) {
-      if (status?.unapplied) await this.archive.recordApplierError(id, status.unapplied);
+      // A member that has lost rows fails on sound transactions.
+      if (status?.unapplied && !status.awaitsRepair) {
+        await this.archive.recordApplierError(id, status.unapplied);
+      }
     }
   }
 

@@ -54,6 +54,7 @@ class ApplierStopped extends Error {
 
 /** The errors of a table whose files are missing, truncated or marked as crashed. */
 const unreadableErrors = [29, 126, 127, 130, 134, 144, 145, 1017, 1030, 1034, 1194, 1195, 1877];
+const lockFailuresMax = 3;
 /** Its indexes are rebuilt within seconds. */
 const smallBytes = 16 * 2 ** 20;
 
@@ -67,11 +68,9 @@ export async function repairTables(repair: Repair): Promise<readonly string[]> {
   await reader.query(setLogBin(false));
   await preparePrimary(reader);
   const replica = new RepairedReplica(repair, reader, session);
-  for (const table of await replica.list()) {
-    repair.progress(`Checking ${tableLabel(table)}`);
-    const write = (work: () => Promise<void>) => replica.writeIndex(work);
-    if (await isDamaged(reader, table, write)) await replica.empty(table);
-  }
+  const tables = await replica.list();
+  const damaged = await findDamaged(repair, { reader, tables }, (work) => replica.writeIndex(work));
+  for (const table of damaged) await replica.empty(table);
   const list = () => replica.list();
   return await syncTables({ ...repair, source, target: replica, list, isEmpty: false });
 }
@@ -96,11 +95,13 @@ export async function compareTables(
     const write: Write = primary === "this"
       ? (work) => work()
       : (work) => repair.server.write(work, () => own.connection.destroy());
+    const tables: EngineTable[] = [];
     for (const table of await listFileTables(own)) {
       // The check blocks the writes of a primary.
-      if (primary === "this" && !await isSmall(own, table)) continue;
-      if (await isDamaged(own, table, write)) return tableLabel(table);
+      if (primary === "other" || await isSmall(own, table)) tables.push(table);
     }
+    const [damaged] = await findDamaged(repair, { reader: own, tables }, write);
+    if (damaged !== undefined) return tableLabel(damaged);
     return await findDifference({ ...repair, source, target: { reader, catchUp } });
   } catch (error) {
     const isUnreadable = error instanceof DatabaseError && unreadableErrors.includes(error.errno);
@@ -133,6 +134,21 @@ async function openReader(
   return reader;
 }
 
+/** The applier is paused, because its workers would deadlock with the locks of the checks. */
+async function findDamaged(
+  { pauseApplier, progress }: Repair,
+  { reader, tables }: { readonly reader: TableReader; readonly tables: readonly EngineTable[] },
+  write: Write,
+): Promise<readonly EngineTable[]> {
+  await using _paused = await pauseApplier();
+  const damaged: EngineTable[] = [];
+  for (const table of tables) {
+    progress(`Checking ${tableLabel(table)}`);
+    if (await isDamaged(reader, table, write)) damaged.push(table);
+  }
+  return damaged;
+}
+
 /**
  * Also finds a damaged index, which no comparison of rows would. No check finds an outdated FULLTEXT
  * index, so a small one is rebuilt, and a large one counts as damaged unless its table was closed.
@@ -147,7 +163,10 @@ async function isDamaged(reader: TableReader, table: EngineTable, write: Write):
     }
     return { messages, isSound: rows.at(-1)?.Msg_text === "OK" };
   };
-  const { messages, isSound } = await run(`CHECK TABLE ${quoteTable(table)}`);
+  // Only the slow check finds a key with an outdated value. FAST skips a table that was closed.
+  const check = `CHECK TABLE ${quoteTable(table)}`;
+  const first = await run(`${check} FAST EXTENDED`);
+  const { messages, isSound } = first.messages.includes("up to date") ? await run(check) : first;
   if (!isSound) return !messages.includes("doesn't exist");
   const indexes = await reader.query(`SHOW INDEX FROM ${quoteTable(table)}`);
   if (!indexes.some((row) => row.Index_type === "FULLTEXT")) return false;
@@ -185,6 +204,7 @@ class RepairedReplica implements WritableTarget {
   readonly #repair: Repair;
   readonly #session: Session;
   #tables: readonly EngineTable[] = [];
+  #lockFailures = 0;
   /** How often the applier has stopped on each table. */
   readonly #failures = new Map<string, number>();
 
@@ -221,6 +241,13 @@ class RepairedReplica implements WritableTarget {
     if (await this.reader.hasExecuted(gtids, waitMs)) return true;
     const failure = await applierFailure(this.reader);
     if (failure === null) return false;
+    // MySQL cannot repeat such a transaction itself, because it has changed these tables in part.
+    if (
+      /Deadlock found|Lock wait timeout/.test(failure) && this.#lockFailures++ < lockFailuresMax
+    ) {
+      await this.#skipMissingRows();
+      return false;
+    }
     const table = this.#tables.find(({ schema, name }) =>
       failure.includes(` on table ${schema}.${name};`)
     );

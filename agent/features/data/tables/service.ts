@@ -33,7 +33,8 @@ export interface TableCheckOptions {
 }
 
 const callMs = 5_000;
-const retryMs = { min: 2_000, max: 300_000 };
+const longPauseMs = 600_000;
+const retryMs = { min: 2_000, max: 30_000 };
 
 export class TableChecks {
   readonly #options: TableCheckOptions;
@@ -78,12 +79,15 @@ export class TableChecks {
     if (this.#running !== null) return void (this.#running.key === key || this.stop());
     if (key === null || this.#retry.key === key && clock.now() < this.#retry.at) return;
     const abort = new AbortController();
+    const startedAt = clock.now();
     this.#running = { key, abort };
     this.#check(facts, abort.signal).catch((error) => {
       if (!abort.signal.aborted) suspicion.explainTables({ text: messageOf(error) });
     }).finally(() => {
       const ms = this.#retry.key === key ? Math.min(2 * this.#retry.ms, retryMs.max) : retryMs.min;
-      this.#retry = { key, at: clock.now() + ms, ms };
+      // A long attempt that has failed is not repeated at once.
+      const tookMs = Math.min(clock.now() - startedAt, longPauseMs);
+      this.#retry = { key, at: clock.now() + Math.max(ms, tookMs), ms };
       this.#running = null;
     });
   }
@@ -198,9 +202,8 @@ export class TableChecks {
     }
     const repaired = await repairTables(repair);
     if (repaired.length === 0) return true;
-    const message = `Repaired ${
-      abbreviateNames(repaired)
-    } from ${primary.id}, after an unclean start`;
+    const names = abbreviateNames(repaired);
+    const message = `Repaired ${names} from ${primary.id}, after an unclean start`;
     context.log.write("warning", message, {});
     context.recordEvent("tables_repaired", message);
     return true;
