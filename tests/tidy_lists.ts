@@ -311,6 +311,7 @@ export const impureFiles: readonly string[] = [
   "backup/repository/s3_store.ts",
   "backup/repository/streamed_pages.ts",
   "backup/repository/streams.ts",
+  "backup/restore/before_target.ts",
   "backup/restore/drill.ts",
   "backup/restore/plan.ts",
   "backup/restore/relay_writer.ts",

@@ -13,7 +13,7 @@ import {
 } from "../../mysql/gtid.ts";
 import { describeTable } from "../../mysql/facts/engines.ts";
 import { whyNotRestorable } from "../local/manifest.ts";
-import { GtidCollector, gtidOf, holds, type Transaction } from "../../mysql/binary_log/log_file.ts";
+import { gtidOf, holds, type Transaction } from "../../mysql/binary_log/log_file.ts";
 import { openPieces, piecesOf, recordsWith, type StoredPiece } from "../archive/pieces.ts";
 import { statementsOf, summarizeStatements } from "../archive/statements.ts";
 import {
@@ -47,6 +47,7 @@ import { latestHistory, presentOf, rivalOf } from "../repository/ownership.ts";
 import { DamagedObject, type Drill, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { ColdObject, retrievalAdvice } from "../repository/store.ts";
+import { resolveBefore } from "./before_target.ts";
 import type { Defect } from "./defects.ts";
 import { failedDrills, untilNow } from "./ranges.ts";
 import { isSelected, nameRule } from "./table_names.ts";
@@ -186,6 +187,7 @@ async function planAround(
     ...edges,
     warnings: [
       ...repository.markerProblem === null ? [] : [repository.markerProblem],
+      ...resolved.warnings ?? [],
       ...resolved.cut?.warnings ?? [],
       ...warningsOf({ drills, lineage }, { ...route, gtids }, request),
     ],
@@ -341,38 +343,13 @@ async function resolve(
   if (target.kind === "latest") {
     return { gtids: union(union(logged, unionOf(backups)), parse(history.start)) };
   }
-  if (target.kind === "before") {
-    const wanted = parse(target.gtid);
-    for await (const piece of piecesOf(repository, intactFirst(segments), wanted)) {
-      return { gtids: await setBefore(repository, piece, wanted) };
-    }
-    return `${target.gtid} is not in the archive. It has expired or is not archived yet`;
-  }
+  if (target.kind === "before") return await resolveBefore(repository, segments, target.gtid);
   return await resolveTime(repository, lineage, {
     at: target.at,
     committed,
     now,
     hostNow: Date.now(),
   });
-}
-
-function intactFirst(segments: readonly Segment[]): readonly Segment[] {
-  return segments.toSorted((a, b) => Number(a.damaged) - Number(b.damaged));
-}
-
-async function setBefore(
-  repository: Repository,
-  piece: StoredPiece,
-  leftOut: GtidSet,
-): Promise<GtidSet> {
-  const kept = new GtidCollector();
-  for await (const { file } of openPieces(repository, [piece])) {
-    for (const transaction of file.transactions()) {
-      if (holds(leftOut, transaction)) break;
-      kept.add(transaction);
-    }
-  }
-  return union(piece.before, kept.set);
 }
 
 function routeTo(

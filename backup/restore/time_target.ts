@@ -39,6 +39,7 @@ export interface Resolved {
   readonly gtids: GtidSet;
   /** Must confirm the transactions beside the target. */
   readonly cut?: TimeCut;
+  readonly warnings?: readonly string[];
 }
 
 /** The set at the target, or the reason why it is unknown. */

@@ -135,6 +135,12 @@ export class LogFile implements Disposable {
     return this.#gtids.read(this.#view, offset);
   }
 
+  /** When the event's statement began, in milliseconds since 1970. The log has whole seconds. */
+  timestamp({ start }: LogEvent): number {
+    const offset = this.#load(start, headerBytes);
+    return this.#view.getUint32(offset, true) * 1_000;
+  }
+
   serverId({ start }: LogEvent): number {
     const offset = this.#load(start, headerBytes);
     return this.#view.getUint32(offset + 5, true);

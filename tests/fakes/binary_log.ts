@@ -1,5 +1,5 @@
 /** Builds binary log files for tests, with only the events that xenon parses. */
-import { eventType, headerBytes, magic } from "../../mysql/binary_log/events.ts";
+import { dataViewOf, eventType, headerBytes, magic } from "../../mysql/binary_log/events.ts";
 import { LogFile } from "../../mysql/binary_log/log_file.ts";
 import { type LogEnd, readTail, summarizeLog } from "../../mysql/binary_log/tail.ts";
 
@@ -17,6 +17,8 @@ export interface FakeTransaction {
   readonly events?: readonly Uint8Array[];
   /** The text and the default database of DDL. */
   readonly ddl?: readonly [sql: string, database: string];
+  /** The connection, and the second in which its statement began. */
+  readonly session?: readonly [threadId: number, startedAt: number];
 }
 
 const checksumBytes = 4;
@@ -59,7 +61,9 @@ export async function endOfLog(bytes: Uint8Array, transactions = Infinity): Prom
   return await readTail(file, await summarizeLog(file), transactions);
 }
 
-function eventsOf({ gtid, ends, at, events = [], ddl }: FakeTransaction): readonly Uint8Array[] {
+function eventsOf(
+  { gtid, ends, at, events = [], ddl, session = [0, 0] }: FakeTransaction,
+): readonly Uint8Array[] {
   const [uuid = "", number = ""] = gtid.split(":");
   const time = at === undefined ? [] : [...bytesOf(0, 17), ...bytesOf(at * 1_000, 7)];
   const named = event(eventType.gtid, [
@@ -68,7 +72,12 @@ function eventsOf({ gtid, ends, at, events = [], ddl }: FakeTransaction): readon
     ...bytesOf(Number(number), 8),
     ...time,
   ]);
-  const begun = [named, query("BEGIN", false), ...events];
+  const inSession = (bytes: Uint8Array) => {
+    dataViewOf(bytes).setUint32(headerBytes, session[0], true);
+    dataViewOf(bytes).setUint32(0, session[1], true);
+    return bytes;
+  };
+  const begun = [named, inSession(query("BEGIN", false)), ...events];
   switch (ends) {
     case "innodb":
       return [...begun, event(eventType.xid, bytesOf(7, 8))];
@@ -80,7 +89,10 @@ function eventsOf({ gtid, ends, at, events = [], ddl }: FakeTransaction): readon
       return begun;
     case "ddl":
     case "firmDdl":
-      return [named, query(ddl?.[0] ?? "CREATE TABLE t (a INT)", ends === "ddl", ddl?.[1])];
+      return [
+        named,
+        inSession(query(ddl?.[0] ?? "CREATE TABLE t (a INT)", ends === "ddl", ddl?.[1])),
+      ];
   }
 }
 

@@ -132,9 +132,9 @@ async function restore({ cluster, wiki }: Scene): Promise<void> {
   const mistake = await gtidsOf(primary, `DROP DATABASE ${wikiSchema}`);
   await untilArchived(primary);
   const directory = `${cluster.directory}/restore`;
-  // MySQL logs the removal of the MyISAM table as a transaction of its own.
-  const first = mistake.replace(/-\d+$/, "");
-  await replica.xenonOk("restore", "--before", first, "--copy", wikiSchema, "--dir", directory);
+  // The MyISAM table is dropped in an earlier transaction than the one that `backup find` shows.
+  const last = mistake.replace(/:\d+-(\d+)$/, ":$1");
+  await replica.xenonOk("restore", "--before", last, "--copy", wikiSchema, "--dir", directory);
 }
 
 async function undoDeletion({ cluster, wiki }: Scene): Promise<void> {
