@@ -24,6 +24,8 @@ interface Scan {
 
 export class RecentInventory {
   #last: Scan | null = null;
+  #failed: { readonly error: unknown; readonly until: number; readonly again: boolean } | null =
+    null;
   #running: Promise<void> | null = null;
 
   constructor(readonly clock: Clock, readonly query: Query) {}
@@ -37,13 +39,23 @@ export class RecentInventory {
 
   async #refresh(): Promise<void> {
     const { clock, query } = this;
+    if (this.#failed !== null && clock.now() < this.#failed.until) {
+      // A single failure may be a restart of the server.
+      if (this.#failed.again) throw this.#failed.error;
+      return;
+    }
     let changes = "";
     for (const sql of changeQueries) changes += JSON.stringify(await query(sql));
     const last = this.#last;
     const startedAt = clock.now();
     const pause = changes === last?.changes ? pauses.unchanged : pauses.changed;
     if (last !== null && startedAt < last.startedAt + pause * last.ms) return;
-    const inventory = await readInventory(query);
+    const inventory = await readInventory(query).catch((error) => {
+      const until = startedAt + pauses.changed * (clock.now() - startedAt);
+      this.#failed = { error, until, again: this.#failed !== null };
+      throw error;
+    });
+    this.#failed = null;
     this.#last = { inventory, changes, startedAt, ms: clock.now() - startedAt };
   }
 }

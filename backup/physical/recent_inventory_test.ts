@@ -25,3 +25,21 @@ Deno.test("a slow scan is repeated soon only after DDL", async () => {
   statements++;
   assert.deepEqual([await scansAfter(1), await scansAfter(1), await scansAfter(60)], [2, 3, 4]);
 });
+
+Deno.test("a failed scan is followed by a pause, during which a repeated failure is reported", async () => {
+  let now = 0;
+  let scans = 0;
+  const recent = new RecentInventory({ now: () => now, after: () => () => {} }, (sql) => {
+    if (sql.startsWith("SHOW")) return Promise.resolve([]);
+    scans++;
+    now += 60_000;
+    return Promise.reject(new Error("timeout"));
+  });
+  await assert.rejects(recent.read(), /timeout/);
+  const perScan = scans;
+  assert.deepEqual([await recent.read(), scans], [null, perScan]);
+  now += 30 * 60_000 * perScan;
+  await assert.rejects(recent.read(), /timeout/);
+  await assert.rejects(recent.read(), /timeout/);
+  assert.equal(scans, 2 * perScan);
+});

@@ -13,7 +13,7 @@ import {
   parse,
   subtract,
 } from "../../mysql/gtid.ts";
-import { replacesWorkerTable } from "../../mysql/replication/worker_table.ts";
+import { stoppedOnWorkerTable } from "../../mysql/replication/worker_table.ts";
 import { useOneWorker } from "../../mysql/plans/plan_applier.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import { replaySummary } from "../../mysql/row_values.ts";
@@ -67,7 +67,7 @@ export async function replay(options: ReplayOptions): Promise<void> {
       const missing = subtract(plan.gtids, await executedOn(connection));
       const failed = await firstTransaction(repository, plan.segments, missing);
       if (failed === null) throw server.failure(`The replay stopped before ${formatLine(missing)}`);
-      if (!replacesWorkerTable(failed.statement)) {
+      if (!await stoppedOnWorkerTable((sql) => connection.query(sql, limits), failed.gtid)) {
         throw new ReplayFailure(failed, lastErrors(server.directory));
       }
       await commitEmpty(connection, parse(failed.gtid));

@@ -5,11 +5,13 @@ import { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { PasswordRing } from "../client/password_ring.ts";
 import { keepOutOfDigests } from "../client/session_settings.ts";
+import { emptySet, type GtidSet, parse, subtract, union } from "../gtid.ts";
 import type { Executor } from "../operations/executor.ts";
 import { statement } from "../plans/plan.ts";
 import { superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
 import { setLogBin } from "../sql/binary_logging.ts";
-import { flag, integer, type Query } from "../sql/rows.ts";
+import { dialectOf } from "../sql/dialect.ts";
+import { flag, integer, type Query, text } from "../sql/rows.ts";
 import type { Version } from "../version.ts";
 import { AgentGuard, type AgentOutcome } from "./agent_guard.ts";
 import type { SavedAccount } from "./agent_repair.ts";
@@ -60,9 +62,11 @@ export class AccountGuard {
       logIn: () => this.#logIn(),
       user: () => endpoint.preferredUser ?? endpoint.user,
       write: (statements) => this.#write(statements),
+      backlog: (version) => this.#backlog(version),
     });
     const rejectsPassword = (user: string) => this.#rejectsPassword(user);
-    this.#replicas = new ReplicaGuard({ ...shared, rejectsPassword });
+    const repairsOf = (user: string) => accounts.repairsOf(user);
+    this.#replicas = new ReplicaGuard({ ...shared, rejectsPassword, repairsOf });
   }
 
   /** Restores the agent's account at once, because no session outlasts a stop. Never rejects. */
@@ -109,6 +113,17 @@ export class AccountGuard {
       if (error instanceof DatabaseError && error.kind === "denied") return null;
       throw error;
     }
+  }
+
+  /** A failed applier does not count, because the agent may need its account to start it again. */
+  async #backlog(version: Version): Promise<GtidSet> {
+    const channels = await this.#query(dialectOf(version).showReplicaStatus);
+    return channels.filter((row) => integer(row, "Last_SQL_Errno") === 0).map((row) =>
+      subtract(
+        parse(text(row, "Retrieved_Gtid_Set", "")),
+        parse(text(row, "Executed_Gtid_Set", "")),
+      )
+    ).reduce(union, emptySet);
   }
 
   async #rejectsPassword(user: string): Promise<boolean> {

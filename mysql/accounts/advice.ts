@@ -21,7 +21,7 @@ export function grantAdvice(privileges: string, account: string): string {
  * A running agent would fence a replica whose super_read_only is off, and end the operator's session.
  * The events of a former primary would write errant transactions.
  */
-function onReadOnlyServer(sql: string): string {
+export function onReadOnlyServer(sql: string): string {
   const local = `SET sql_log_bin = 0; SET GLOBAL super_read_only = OFF; ${sql}; ` +
     "SET GLOBAL super_read_only = ON";
   return `stop its agent, set event_scheduler = OFF if it is ON, run "${local}" on it, and start both again`;

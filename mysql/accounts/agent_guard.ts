@@ -3,19 +3,20 @@
  * own server and without a transaction, because the account can differ between the servers.
  */
 import { isDeepStrictEqual } from "node:util";
+import { type GtidSet, intersect, isEmpty } from "../gtid.ts";
 import { quoteAccount } from "../sql/quote.ts";
 import type { Query } from "../sql/rows.ts";
 import type { Version } from "../version.ts";
 import {
   describeChange,
   judge,
+  lossOf,
   overwritten,
   type Repair,
   type SavedAccount,
 } from "./agent_repair.ts";
 import {
   type AccountName,
-  lostPrivileges,
   ownRow,
   readAgentRows,
   secondHash,
@@ -32,12 +33,14 @@ export interface AgentGuardParts {
   readonly user: () => string;
   /** Runs statements without binary logging, also on a read-only server. */
   readonly write: (statements: readonly string[]) => Promise<void>;
+  /** The transactions that this server has received, but not applied. */
+  readonly backlog: (version: Version) => Promise<GtidSet>;
   readonly now: () => number;
 }
 
 export interface GuardCheck {
   readonly version: Version;
-  /** See `Settling`. */
+  /** See `Settling`. With 0, a repair does not wait for the applier either. */
   readonly settleMs: number;
   /** The size of the grant tables. */
   readonly size: string;
@@ -63,6 +66,8 @@ export class AgentGuard {
   #triedAt = -Infinity;
   /** Its rows are written, but not in effect yet. */
   #unfinished: Repair | null = null;
+  /** What remains of the backlog from when the repair of a missing account became due. */
+  #awaited: GtidSet | null = null;
 
   constructor(parts: AgentGuardParts) {
     this.#parts = parts;
@@ -76,28 +81,43 @@ export class AgentGuard {
     if (this.#unfinished !== null) return await this.#restore(saved, this.#unfinished, version);
     const rows = await readAgentRows(query, saved, version);
     const unchangedMs = this.#settling.update([rows, size, created]);
+    if (unchangedMs < settleMs) this.#awaited = null;
     const isReplaced = created !== saved.created;
     if (isDeepStrictEqual(rows, saved.rows)) {
       return isReplaced ? { kind: "saved", saved: { ...saved, created } } : unchanged;
     }
-    const working = await this.#readWorking(version);
+    const read = await this.#readWorking(version);
+    const working = read !== null && hasUnloadedHash(saved, read) ? null : read;
     // An account for another host is as good, if it has the privileges.
-    if (working !== null && lostPrivileges(saved.rows, working.rows).length === 0) {
+    if (
+      working !== null && lossOf(saved, { rows: working.rows, isReplaced, version }).length === 0
+    ) {
       const hasSecond = secondHash(ownRow(working.rows, working) ?? {}) !== undefined;
       const addedPassword = saved.addedPassword && hasSecond;
       return { kind: "saved", saved: { ...working, addedPassword } };
     }
-    const verdict = judge(saved, { rows, isReplaced, logsIn: working !== null });
+    const verdict = judge(saved, { rows, isReplaced, version, logsIn: working !== null });
     if (verdict.kind === "unrelated") return unchanged;
     if (verdict.kind === "manual" || verdict.waits && unchangedMs < passwordFileMs) {
       return { kind: "password", change: describeChange(saved, verdict.what) };
     }
-    if (unchangedMs < settleMs) {
+    const mayBeCreated = settleMs > 0 && ownRow(rows, saved) === undefined;
+    if (unchangedMs < settleMs || mayBeCreated && await this.#awaitsApplier(version)) {
       return { kind: "pending", change: describeChange(saved, verdict.what) };
     }
     // The checks above took time, in which the next table of a dump may have been replaced.
     if (!isDeepStrictEqual(rows, await readAgentRows(query, saved, version))) return unchanged;
     return await this.#restore(saved, verdict, version);
+  }
+
+  /**
+   * The backlog may have a CREATE USER, which would fail after a repair. Later transactions do not
+   * count, because a busy replica always has some.
+   */
+  async #awaitsApplier(version: Version): Promise<boolean> {
+    const backlog = await this.#parts.backlog(version);
+    this.#awaited = intersect(this.#awaited ?? backlog, backlog);
+    return !isEmpty(this.#awaited);
   }
 
   async #restore(saved: SavedAccount, repair: Repair, version: Version): Promise<AgentOutcome> {
@@ -152,4 +172,10 @@ export class AgentGuard {
     const definition = await showAccount(query, `SHOW CREATE USER ${name}`);
     return `${definition}\n${await showAccount(query, `SHOW GRANTS FOR ${name}`)}`;
   }
+}
+
+/** The hash has changed only in the table. `isLoaded` cannot tell that with every setting of 5.7. */
+function hasUnloadedHash(before: SavedAccount, now: SavedAccount): boolean {
+  const hashOf = (account: SavedAccount) => ownRow(account.rows, account)?.authentication_string;
+  return now.shown === before.shown && hashOf(now) !== hashOf(before);
 }

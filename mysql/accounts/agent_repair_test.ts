@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
+import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import { judge, overwritten, type SavedAccount } from "./agent_repair.ts";
 import { type AgentRows, secondHash, type StoredRow, writeAgentRows } from "./agent_rows.ts";
 
 const row: StoredRow = {
   Host: "localhost",
   User: "root",
+  Process_priv: "Y",
   Reload_priv: "Y",
   File_priv: "Y",
   Super_priv: "Y",
@@ -38,7 +40,7 @@ const saved: SavedAccount = {
 };
 
 function verdictOf(rows: AgentRows, { logsIn = false, isReplaced = false, from = saved } = {}) {
-  return judge(from, { rows, logsIn, isReplaced });
+  return judge(from, { rows, logsIn, isReplaced, version: followerFacts.version });
 }
 
 Deno.test("a change that the agent cannot work with is named and undone", () => {
@@ -47,16 +49,35 @@ Deno.test("a change that the agent cannot work with is named and undone", () => 
     [rowsWith({ account_locked: "Y" }), "was locked"],
     [rowsWith({ password_expired: "Y" }), "had its password expired"],
     [rowsWith({ ssl_type: "X509" }), "was restricted"],
-    [rowsWith({ Reload_priv: "N" }, ["AUDIT_ADMIN"]), "lost RELOAD, BACKUP_ADMIN"],
   ];
   for (const [rows, what] of cases) {
-    const repair = { kind: "restore", what, rows: saved.rows, waits: false, addsPassword: false };
+    const written = what === "was dropped" ? saved.rows : rowsWith({}, []);
+    const repair = { kind: "restore", what, rows: written, waits: false, addsPassword: false };
     assert.deepEqual(verdictOf(rows), repair);
   }
 });
 
+Deno.test("after a REVOKE, only the privileges that the agent uses return", () => {
+  const revoked = rowsWith({ Process_priv: "N", Reload_priv: "N", File_priv: "N" }, []);
+  const verdict = verdictOf(revoked, { logsIn: true });
+  assert.ok(verdict.kind === "restore");
+  assert.equal(verdict.what, "lost RELOAD, PROCESS, BACKUP_ADMIN");
+  assert.deepEqual(verdict.rows, rowsWith({ File_priv: "N" }, ["BACKUP_ADMIN"]));
+});
+
+Deno.test("what a role has lost returns to the account, and not to the role", () => {
+  const own = { ...row, Process_priv: "N" };
+  const role = { ...row, User: "ha", Host: "%" };
+  const grant = { USER: "ha", HOST: "%", PRIV: "XA_RECOVER_ADMIN" };
+  const from = { ...saved, rows: { ...saved.rows, user: [own, role], global_grants: [grant] } };
+  const revoked = { ...rowsWith({}, []), user: [own, { ...role, Process_priv: "N" }] };
+  const verdict = verdictOf(revoked, { logsIn: true, from });
+  assert.ok(verdict.kind === "restore");
+  assert.deepEqual(verdict.rows, rowsWith({}, ["XA_RECOVER_ADMIN"]));
+});
+
 Deno.test("unused privileges and the password policy are the operator's", () => {
-  const hardened = rowsWith({ File_priv: "N", Super_priv: "N" }, ["BACKUP_ADMIN"]);
+  const hardened = rowsWith({ File_priv: "N", Super_priv: "N" }, ["CONNECTION_ADMIN"]);
   assert.deepEqual(verdictOf(hardened, { logsIn: true }), { kind: "unrelated" });
   assert.deepEqual(verdictOf(rowsWith({ password_lifetime: "1" })), { kind: "unrelated" });
 });
@@ -80,7 +101,7 @@ Deno.test("a password that an operator has set stays valid", () => {
   assert.ok(second.kind === "restore");
   assert.deepEqual(passwords(second.rows), ["newer", "own"]);
 
-  const rotated = verdictOf(rowsWith({ authentication_string: "new", Reload_priv: "N" }), {
+  const rotated = verdictOf(rowsWith({ authentication_string: "new", Process_priv: "N" }), {
     logsIn: true,
   });
   assert.ok(rotated.kind === "restore" && !rotated.addsPassword);

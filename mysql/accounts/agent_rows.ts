@@ -8,6 +8,7 @@ import { quoteIdentifier, quoteString } from "../sql/quote.ts";
 import { type Query, text } from "../sql/rows.ts";
 import type { Version } from "../version.ts";
 import { passwordPlugins } from "./passwords.ts";
+import { requiredBesides } from "./privileges.ts";
 
 export type StoredRow = Readonly<Record<string, string | null>>;
 
@@ -21,7 +22,7 @@ export interface AccountName {
   readonly host: string;
 }
 
-/** The privileges that the agent's work depends on, by column. An operator may revoke others. */
+/** The privileges that the agent uses, by column. A repair after a REVOKE restores no others. */
 const usedColumns: Readonly<Record<string, string>> = {
   Select_priv: "SELECT",
   Insert_priv: "INSERT",
@@ -34,6 +35,9 @@ const usedColumns: Readonly<Record<string, string>> = {
   Create_user_priv: "CREATE USER",
   Event_priv: "EVENT",
   Lock_tables_priv: "LOCK TABLES",
+  Show_view_priv: "SHOW VIEW",
+  Trigger_priv: "TRIGGER",
+  Super_priv: "SUPER",
 };
 const usedDynamic = [
   "BACKUP_ADMIN",
@@ -96,14 +100,42 @@ export function lostPrivileges(before: AgentRows, now: AgentRows): readonly stri
   return usedPrivileges(before).filter((name) => !kept.includes(name));
 }
 
+/** Whether the account has lost a privilege without which the agent cannot fence its server. */
+export function lostRequired(before: AgentRows, now: AgentRows, version: Version): boolean {
+  const lacking = (rows: AgentRows) => requiredBesides(new Set(usedPrivileges(rows)), version);
+  return lacking(now).some((name) => !lacking(before).includes(name));
+}
+
 function usedPrivileges({ user, global_grants: dynamic }: AgentRows): readonly string[] {
-  const columns = { ...usedColumns, ...dynamic.length === 0 && { Super_priv: "SUPER" } };
   return [
-    ...Object.entries(columns).filter(([column]) => user.some((row) => row[column] === "Y"))
+    ...Object.entries(usedColumns).filter(([column]) => user.some((row) => row[column] === "Y"))
       .map(([, name]) => name),
-    ...dynamic.length > 0 ? ["SUPER"] : [],
     ...usedDynamic.filter((name) => dynamic.some(({ PRIV }) => PRIV === name)),
   ];
+}
+
+/**
+ * The rows to write so that the account is `row`, with its privileges of `now` and the `lost` ones of
+ * `before`. They include no role, because other accounts may have it too.
+ */
+export function withPrivileges(
+  row: StoredRow,
+  { now, before, lost }: { now: StoredRow; before: AgentRows; lost: readonly string[] },
+): AgentRows {
+  const columns = Object.keys(now).filter((column) => column.endsWith("_priv")).map((column) =>
+    [column, lost.includes(usedColumns[column] ?? "") ? "Y" : now[column] ?? null] as const
+  );
+  const dynamic = before.global_grants.filter((grant) => lost.includes(grant.PRIV ?? ""));
+  return {
+    user: [{ ...row, ...Object.fromEntries(columns) }],
+    global_grants: dynamic.map((grant) => ({
+      ...grant,
+      USER: text(row, "User"),
+      HOST: text(row, "Host"),
+    })),
+    default_roles: [],
+    role_edges: [],
+  };
 }
 
 export function limitsDiffer(before: StoredRow, now: StoredRow): boolean {

@@ -28,7 +28,10 @@ export async function isLoaded(
   { user, host, plugin, hash }: Readonly<Record<"user" | "host" | "plugin" | "hash", string>>,
 ): Promise<boolean> {
   const shown = await showAccount(query, `SHOW CREATE USER ${quoteAccount(user, host)}`);
-  if (shown === null || !shown.includes(plugin)) return false;
+  if (shown === null) return false;
+  // With log_builtin_as_identified_by_password, 5.7 omits this plugin, and may hash the hash again.
+  if (!shown.includes("IDENTIFIED WITH")) return plugin === "mysql_native_password";
+  if (!shown.includes(plugin)) return false;
   if (hash === "") return !/ AS (0x|'[^'])/.test(shown);
   const end = hash.slice(-printableCharacters);
   return shown.includes(end) || shown.includes(new TextEncoder().encode(end).toHex().toUpperCase());

@@ -47,6 +47,14 @@ export function missingPrivileges(grants: readonly string[], version: Version): 
   if (grants.includes(skipGrantTables)) return { ...allPrivileges, skipsGrantTables: true };
   const { account, granted } = globalPrivileges(grants);
   if (account === "" || granted.has("ALL PRIVILEGES")) return allPrivileges;
+  const missing = requiredBesides(granted, version);
+  const spares = has(version, "the privilege SYSTEM_USER") && !granted.has("SYSTEM_USER");
+  if (missing.length === 0 && !spares) return allPrivileges;
+  return { account, missing, ...spares ? { sparesSystemUsers: true } : {} };
+}
+
+/** The privileges that the account needs in addition to these. */
+export function requiredBesides(granted: ReadonlySet<string>, version: Version): readonly string[] {
   const wanted = has(version, "dynamic privileges")
     ? needed.filter(([, capability]) => capability === null || has(version, capability)).map((
       [name],
@@ -56,12 +64,9 @@ export function missingPrivileges(grants: readonly string[], version: Version): 
   const ofSuper = has(version, "the variable skip_slave_start")
     ? ["CONNECTION_ADMIN"]
     : ["CONNECTION_ADMIN", "SYSTEM_VARIABLES_ADMIN"];
-  const missing = wanted.filter((name) =>
+  return wanted.filter((name) =>
     !granted.has(name) && !(granted.has("SUPER") && ofSuper.includes(name))
   );
-  const spares = has(version, "the privilege SYSTEM_USER") && !granted.has("SYSTEM_USER");
-  if (missing.length === 0 && !spares) return allPrivileges;
-  return { account, missing, ...spares ? { sparesSystemUsers: true } : {} };
 }
 
 /** Whether SHOW PROCESSLIST shows other accounts' sessions. True if unknown. */

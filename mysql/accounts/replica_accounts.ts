@@ -3,6 +3,7 @@
  * replica.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 import { Connection, type Endpoint } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
@@ -70,6 +71,7 @@ export class ReplicaAccounts {
   #damaged: readonly Damage[] = [];
   /** The accounts that were repaired on this primary, but not yet on its replicas. */
   #unreplicated: readonly Damage[] = [];
+  readonly #repairCounts = new Map<string, number>();
   #tryAt = 0;
   #makeAt = 0;
   /**
@@ -193,9 +195,14 @@ export class ReplicaAccounts {
   }
 
   /** The primary's next reconciliation repairs these accounts, or else the next promotion. */
-  setDamaged(damaged: readonly Damage[]): void {
-    if (damaged.length > 0 && damaged !== this.#damaged) this.forget();
+  setDamaged(found: readonly Damage[]): void {
+    const damaged = found.filter(({ persists }) => !persists);
+    if (damaged.length > 0 && !isDeepStrictEqual(damaged, this.#damaged)) this.forget();
     this.#damaged = damaged;
+  }
+
+  repairsOf(user: string): number {
+    return this.#repairCounts.get(user) ?? 0;
   }
 
   damageOf(user: string): Damage | undefined {
@@ -296,6 +303,7 @@ export class ReplicaAccounts {
     await runner.run([disableBinaryLog, ...repairs]);
     this.#makeAt = 0;
     this.#damaged = [];
+    for (const { user } of damaged) this.#repairCounts.set(user, this.repairsOf(user) + 1);
     this.#unreplicated = [...this.#unreplicated, ...damaged];
   }
 

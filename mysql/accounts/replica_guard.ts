@@ -17,12 +17,16 @@ export interface Damage {
   readonly what: string | null;
   /** Only DROP USER removes what remains of it. Otherwise it keeps an operator's additions. */
   readonly drops: boolean;
+  /** A repair has had no effect, so it is only reported. */
+  readonly persists?: true;
 }
 
 export interface ReplicaGuardParts {
   readonly query: Query;
   /** Whether the server rejects all configured passwords. */
   readonly rejectsPassword: (user: string) => Promise<boolean>;
+  /** How often the primary has repaired this account. */
+  readonly repairsOf: (user: string) => number;
   readonly now: () => number;
 }
 
@@ -31,6 +35,8 @@ export class ReplicaGuard {
   readonly #settling: Settling;
   /** The credentials with which each account was last intact. */
   readonly #intact = new Map<string, string>();
+  /** For an account that differs in the server's memory, its `repairsOf` when that was first seen. */
+  readonly #unloaded = new Map<string, number>();
   #created = "";
   #last: { readonly state: string; readonly found: readonly Damage[] } | null = null;
 
@@ -44,13 +50,13 @@ export class ReplicaGuard {
     users: readonly string[],
     { size, created, settleMs }: Omit<GuardCheck, "version">,
   ): Promise<readonly Damage[] | null> {
-    const { query } = this.#parts;
+    const { query, repairsOf } = this.#parts;
     const rows = await query(
       "SELECT User AS user, plugin, authentication_string AS hash, account_locked AS locked, " +
         "password_expired AS expired, Repl_slave_priv AS replicates, ssl_type FROM mysql.user " +
         `WHERE Host = '${anyHost}' AND User IN (${users.map((user) => quoteString(user))})`,
     );
-    const state = JSON.stringify([users, rows, created]);
+    const state = JSON.stringify([users, rows, created, users.map(repairsOf)]);
     const unchangedMs = this.#settling.update([state, size]);
     const isFirst = this.#last === null && rows.length === users.length;
     if (unchangedMs < settleMs && !isFirst) return null;
@@ -59,18 +65,19 @@ export class ReplicaGuard {
     const found: Damage[] = [];
     for (const user of users) {
       const row = rows.find((one) => text(one, "user") === user);
-      const damage = row ? await this.#examine(user, row) : { what: "was dropped", drops: true };
+      const damage = await this.#examine(user, row);
       if (damage === null) continue;
-      const what = isReplaced ? overwritten : damage.what;
-      found.push({ user, what: this.#intact.has(user) ? what : null, drops: damage.drops });
+      const what = isReplaced && !damage.persists ? overwritten : damage.what;
+      found.push({ ...damage, user, what: this.#intact.has(user) ? what : null });
     }
-    if (found.length === 0) this.#created = created;
+    if (found.every(({ persists }) => persists)) this.#created = created;
     this.#last = { state, found };
     return found;
   }
 
-  async #examine(user: string, row: Row): Promise<Omit<Damage, "user"> | null> {
-    const { query, rejectsPassword } = this.#parts;
+  async #examine(user: string, row: Row | undefined): Promise<Omit<Damage, "user"> | null> {
+    if (row === undefined) return { what: "was dropped", drops: true };
+    const { query, rejectsPassword, repairsOf } = this.#parts;
     const plugin = text(row, "plugin");
     const hash = text(row, "hash", "");
     const tls = text(row, "ssl_type");
@@ -79,9 +86,11 @@ export class ReplicaGuard {
     }
     const credentials = `${plugin} ${hash}`;
     const before = this.#intact.get(user);
-    if (credentials !== before) {
+    if (credentials !== before || this.#unloaded.has(user)) {
       const changed = { what: "got another password", drops: true };
-      if (!await isLoaded(query, { user, host: anyHost, plugin, hash })) return changed;
+      if (await isLoaded(query, { user, host: anyHost, plugin, hash })) this.#unloaded.delete(user);
+      else if (!this.#unloaded.has(user)) this.#unloaded.set(user, repairsOf(user));
+      if (this.#unloaded.get(user) === repairsOf(user)) return changed;
       if (!passwordPlugins.includes(plugin) && before !== undefined) return changed;
       // A local login may have no TLS.
       const canTest = before !== undefined && tls === "" && text(row, "locked") === "N";
@@ -91,6 +100,11 @@ export class ReplicaGuard {
     if (text(row, "expired") === "Y") return { what: "had its password expired", drops: false };
     if (text(row, "replicates") !== "Y") return { what: "lost REPLICATION SLAVE", drops: false };
     this.#intact.set(user, credentials);
-    return null;
+    if (!this.#unloaded.has(user)) return null;
+    return {
+      what: "differs between mysql.user and SHOW CREATE USER",
+      drops: false,
+      persists: true,
+    };
   }
 }

@@ -351,6 +351,10 @@ export function channelStatusOf({ column }: Dialect, row: Row): ChannelStatus {
   };
 }
 
+export const workerQuery =
+  "SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message FROM " +
+  "performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER <> 0";
+
 function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
   const until = text(row, "Until_Condition", "None");
   return {

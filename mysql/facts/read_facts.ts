@@ -14,6 +14,7 @@ import {
   readFactRows,
   readFacts,
   shortPoll,
+  workerQuery,
 } from "./poll.ts";
 import { parse } from "../gtid.ts";
 import { withoutQuotedPasswords } from "../row_values.ts";
@@ -91,9 +92,6 @@ function isUnknownVariable(error: unknown): boolean {
 }
 
 /** With ORDER BY, MySQL 5.7 returns no row for a stopped worker. */
-const workerQuery = "SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message FROM " +
-  "performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER <> 0";
-
 /** The replica status only reports that a worker failed; the worker's row has the cause. */
 async function withWorker(facts: ServerFacts, query: Query): Promise<ServerFacts> {
   const [key, name] = facts.upstream

@@ -83,10 +83,11 @@ export class Channel {
    * it. It must last, because a file that was only missing has been written again by now. 5.7 does not
    * name the cause, so the directory must show it.
    */
-  async #cannotReadFile({ replication, dataDirectory, serverUuid }: ServerFacts): Promise<boolean> {
+  async #cannotReadFile(facts: ServerFacts): Promise<boolean> {
+    const { replication, version } = facts;
     const fails = replication?.receiverErrorNumber === receiverErrors.tlsFailed &&
       (replication.receiverError.includes("set_default_verify_paths") ||
-        await isOtherDirectory(dataDirectory, serverUuid));
+        !has(version, "the data dictionary") && await isOtherDirectory(facts));
     const now = this.#parts.now();
     this.#fileErrorSince = fails ? this.#fileErrorSince ?? now : null;
     return this.#isFileUnreadable ||= now - (this.#fileErrorSince ?? now) >= fileErrorMs;

@@ -7,6 +7,7 @@ import { replaceable } from "../../lib/replaceable.ts";
 import { messageOf } from "../../lib/text.ts";
 import { verificationOf } from "../client/server_certificate.ts";
 import { type TransportSettings, verifiesServer } from "../client/transport.ts";
+import type { ServerFacts } from "../facts/facts.ts";
 import type { ChannelTls, SourceAddress } from "../sql/dialect.ts";
 
 export type SourceTransport = TransportSettings;
@@ -84,12 +85,22 @@ export class CaFile {
   }
 }
 
-/** Whether the server has other files at this path than the agent, as in a container. */
-export async function isOtherDirectory(directory: string, serverUuid: string): Promise<boolean> {
-  return await Deno.readTextFile(`${directory}/auto.cnf`).then(
-    (content) => !content.toLowerCase().includes(serverUuid.toLowerCase()),
-    (error) => error instanceof Deno.errors.NotFound,
-  );
+/**
+ * Whether the server has other files at this path than the agent, as in a container. A missing or
+ * damaged auto.cnf does not show that, because a running server does not need it.
+ */
+export async function isOtherDirectory(
+  { dataDirectory, serverUuid, replication }: ServerFacts,
+): Promise<boolean> {
+  const lacks = (name: string) =>
+    Deno.lstat(`${dataDirectory}/${name}`).then(
+      () => false,
+      (error) => error instanceof Deno.errors.NotFound,
+    );
+  if (replication?.relayLogFile && !await lacks(replication.relayLogFile)) return false;
+  const identity = await Deno.readTextFile(`${dataDirectory}/auto.cnf`).catch(() => "");
+  const uuid = /[0-9a-f-]{36}/.exec(identity.toLowerCase())?.[0];
+  return uuid === undefined ? await lacks("mysql") : uuid !== serverUuid;
 }
 
 /**

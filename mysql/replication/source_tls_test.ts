@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import { certificate } from "../../tests/fakes/mysqld/certificate.ts";
+import type { Version } from "../version.ts";
 import { Channel } from "./channel.ts";
 import { receiverErrors } from "./receiver_errors.ts";
 import { CaFile, channelTls, fixedTransport } from "./source_tls.ts";
@@ -46,15 +47,20 @@ Deno.test("without a writable directory the channel stays encrypted, and says wh
 
 const replication = followerFacts.replication!;
 const source = { host: replication.sourceHost, port: replication.sourcePort };
+const oldVersion: Version = { major: 5, minor: 7, patch: 44, text: "5.7.44" };
 
 /** The CA file after handshakes have failed for a minute, with the error text of MySQL 5.7. */
-async function caAfterFailures(serverUuid: string | null): Promise<string> {
+async function caAfterFailures(
+  serverUuid: string | null,
+  { version = oldVersion, files = [] as readonly string[] } = {},
+): Promise<string> {
   const dataDirectory = Deno.makeTempDirSync();
   using cleanup = new DisposableStack();
   cleanup.defer(() => Deno.removeSync(dataDirectory, { recursive: true }));
   if (serverUuid !== null) {
     Deno.writeTextFileSync(`${dataDirectory}/auto.cnf`, `[auto]\nserver-uuid=${serverUuid}\n`);
   }
+  for (const name of files) Deno.writeTextFileSync(`${dataDirectory}/${name}`, "");
   let nowMs = 0;
   const members = fixedTransport(pinned);
   const channel = new Channel({
@@ -68,7 +74,7 @@ async function caAfterFailures(serverUuid: string | null): Promise<string> {
     receiverErrorNumber: receiverErrors.tlsFailed,
     receiverError: "error connecting to master 'repl@10.0.0.2:3306' - retry-time: 1  retries: 2",
   } as const;
-  const facts = { ...followerFacts, dataDirectory, replication: failing };
+  const facts = { ...followerFacts, version, dataDirectory, replication: failing };
   assert.notEqual((await channel.prepareTls(source, facts)).sslCa, "");
   nowMs = 60_000;
   const { ssl, sslCa } = await channel.prepareTls(source, facts);
@@ -83,4 +89,10 @@ Deno.test("a server that has another data directory than its agent replicates wi
 
 Deno.test("failed handshakes alone never turn the verification off", async () => {
   assert.notEqual(await caAfterFailures(followerFacts.serverUuid), "");
+  assert.notEqual(await caAfterFailures(null, { version: followerFacts.version }), "");
+  for (const damaged of [null, ""]) {
+    assert.notEqual(await caAfterFailures(damaged, { files: ["mysql"] }), "");
+  }
+  const files = [replication.relayLogFile];
+  assert.notEqual(await caAfterFailures(crypto.randomUUID(), { files }), "");
 });

@@ -4,10 +4,12 @@
  * has its own rows there, so a replica loses nothing by leaving out both statements.
  */
 import { applierHasFailed, type ReplicationFacts, type ServerFacts } from "../facts/facts.ts";
+import { workerQuery } from "../facts/poll.ts";
 import { contains, parse } from "../gtid.ts";
 import type { Statement } from "../plans/plan.ts";
 import { threadStatement } from "../plans/statements.ts";
 import { emptyTransaction } from "../sql/empty_transaction.ts";
+import { integer, type Query, text } from "../sql/rows.ts";
 import { isApplierHeld } from "./operator_holds.ts";
 
 export const workerTable = "mysql.slave_worker_info";
@@ -22,20 +24,30 @@ const failure = new RegExp(
     statements,
 );
 
-/** For a statement on which an applier has stopped, if its error is unknown. */
-export function replacesWorkerTable(sql: string): boolean {
-  return new RegExp(`^${statements}`).test(sql);
+interface Transaction {
+  readonly source: string;
+  readonly number: bigint;
+}
+
+function transactionOf(errno: number, workerError: string): Transaction | null {
+  const [, source, number] = failure.exec(workerError) ?? [];
+  return source && number && errors.includes(errno) ? { source, number: BigInt(number) } : null;
 }
 
 /** The transaction on which the applier has stopped, if it is one of those two. */
 export function workerTableTransaction(
   channel: ReplicationFacts | null | undefined,
-): { readonly source: string; readonly number: bigint } | null {
+): Transaction | null {
   if (!channel || !applierHasFailed(channel)) return null;
-  const [, source, number] = failure.exec(channel.workerError) ?? [];
-  return source && number && errors.includes(channel.applierErrorNumber)
-    ? { source, number: BigInt(number) }
-    : null;
+  return transactionOf(channel.applierErrorNumber, channel.workerError);
+}
+
+/** For a server that is not polled: whether its applier has stopped on `gtid` as one of those two. */
+export async function stoppedOnWorkerTable(query: Query, gtid: string): Promise<boolean> {
+  return (await query(workerQuery)).some((row) => {
+    const failed = transactionOf(integer(row, "number"), text(row, "message", ""));
+    return failed !== null && `${failed.source}:${failed.number}` === gtid;
+  });
 }
 
 /** Commits that transaction as an empty one. Null if there is nothing to do. */

@@ -14,6 +14,7 @@ import { type Finding, remedyOf } from "../registry/finding.ts";
 import { loginRemedies, rebuildRemedy, remedies } from "./remedies.ts";
 import { tooManyConnections } from "../../../mysql/client/connection_limit.ts";
 import { receiverCause } from "../../../mysql/replication/receiver_causes.ts";
+import { existingAccounts } from "../../../mysql/accounts/agent_repair.ts";
 import { workerTableTransaction } from "../../../mysql/replication/worker_table.ts";
 import { quoteApplierError } from "../../../mysql/row_values.ts";
 import { truncate } from "../../../lib/text.ts";
@@ -221,6 +222,11 @@ function applierFix(replication: ReplicationFacts, start: string) {
     return {
       fix: "free disk space or end the session that holds the lock; the agent then retries",
     };
+  }
+  if (existingAccounts(replication) !== null) {
+    return rebuildRemedy(
+      `the account exists here: drop it with sql_log_bin=0 and run ${start}, or `,
+    );
   }
   return missingHere.has(replication.applierErrorNumber)
     ? rebuildRemedy("the object was created on the primary with sql_log_bin=0, or deleted here; ")

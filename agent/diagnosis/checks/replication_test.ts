@@ -135,7 +135,7 @@ const messages: readonly (readonly [string, Partial<ServerFacts>, RegExp])[] = [
           "Query: 'CREATE USER x IDENTIFIED BY 'secret''",
       },
     },
-    /\(1396: Error 'Operation CREATE USER failed' on query\): /,
+    /\(1396: Error 'Operation CREATE USER failed' on query\): the account exists here/,
   ],
   ["replica_filtered", { filters: ["Replicate_Do_DB"] }, /Replicate_Do_DB.*my\.cnf/],
   [

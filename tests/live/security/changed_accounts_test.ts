@@ -8,6 +8,7 @@ import { readTableCreation } from "../../../mysql/accounts/login_cache.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { killSessions } from "../../../mysql/client/kill.ts";
 import { has } from "../../../mysql/capabilities.ts";
+import { emptySet } from "../../../mysql/gtid.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { tableChecksums } from "../../../sandbox/safety.ts";
@@ -129,6 +130,7 @@ Deno.test("the agent's account on one server", async (test) => {
     write: async (statements) => {
       for (const sql of statements) await query(sql);
     },
+    backlog: () => Promise.resolve(emptySet),
     now: () => now,
   });
   /** The outcomes at once, and after a minute. */
@@ -163,13 +165,22 @@ Deno.test("the agent's account on one server", async (test) => {
       "DROP USER dba@localhost",
       "ALTER USER dba@localhost PASSWORD EXPIRE",
       "ALTER USER dba@localhost REQUIRE X509",
-      hasRoles ? "DROP ROLE ha" : "REVOKE SUPER ON *.* FROM dba@localhost",
     ];
     for (const sql of changes) {
       assert.equal(await after(sql), "pending,restored", sql);
       assert.ok(await worksWith(file), sql);
       assert.deepEqual(await query("SHOW GRANTS FOR dba@localhost"), grants);
     }
+  });
+  await test.step("after a REVOKE, it gets only the privileges that the agent uses", async () => {
+    const holder = hasRoles ? "ha" : "dba@localhost";
+    assert.equal(await after(`REVOKE FILE ON *.* FROM ${holder}`), "saved,unchanged");
+    assert.equal(await after(`REVOKE PROCESS, SHUTDOWN ON *.* FROM ${holder}`), "pending,restored");
+    assert.deepEqual(
+      await query("SELECT User FROM mysql.user WHERE User IN ('dba', 'ha') AND Process_priv = 'Y'"),
+      [{ User: "dba" }],
+    );
+    assert.doesNotMatch(JSON.stringify(await query(`SHOW GRANTS FOR ${holder}`)), /FILE,|SHUTDOWN/);
   });
   await test.step("a password that an operator has set stays valid", async () => {
     const holdsTwo = has(version, "RETAIN CURRENT PASSWORD");

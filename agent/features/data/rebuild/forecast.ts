@@ -42,6 +42,11 @@ export class RebuildForecast implements Disposable {
     this.#task.stop();
   }
 
+  /** For a result that an operator may be correcting. */
+  get #keptMs(): number {
+    return this.problems.length > 0 ? recheckMs : reusedMs;
+  }
+
   async #run(): Promise<void> {
     const hadFailed = this.#hasFailed;
     this.#hasFailed = false;
@@ -67,8 +72,7 @@ export class RebuildForecast implements Disposable {
     const { leader, members } = cluster;
     if (leader === null) return [];
     if (members.some(({ status }) => status && status.backup !== "NONE")) return this.problems;
-    const keptMs = this.problems.length > 0 ? recheckMs : reusedMs;
-    const found = await this.#reuse("locations", () => findLocations(options), keptMs);
+    const found = await this.#reuse("locations", () => findLocations(options), this.#keptMs);
     return await forecastRebuild(
       {
         ...options,
@@ -126,9 +130,10 @@ export class RebuildForecast implements Disposable {
   async #checkXtrabackup(request: CopyRequest, method: CopyMethod): Promise<readonly string[]> {
     const { config, self } = this.#context;
     const { id, version } = request.donor;
-    const own = await toolProblems(xtrabackupOptions(this.#context), request);
-    if (own.length > 0 || id === self) return own;
     const key = JSON.stringify([id, version, config.backup]);
+    const checkTool = () => toolProblems(xtrabackupOptions(this.#context), request);
+    const own = await this.#reuse(`tool ${key}`, checkTool, this.#keptMs);
+    if (own.length > 0 || id === self) return own;
     return await this.#reuse(key, () => method.check(request, control));
   }
 

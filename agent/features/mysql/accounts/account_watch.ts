@@ -1,10 +1,13 @@
 /** Runs the checks of xenon's own accounts on a member, and reports what has happened to them. */
 import { alignedDelayMs, Periodic } from "../../../../lib/periodic.ts";
 import { messageOf } from "../../../../lib/text.ts";
+import { onReadOnlyServer } from "../../../../mysql/accounts/advice.ts";
 import type { AgentOutcome } from "../../../../mysql/accounts/agent_guard.ts";
-import type { SavedAccount } from "../../../../mysql/accounts/agent_repair.ts";
+import { blocksCreation, type SavedAccount } from "../../../../mysql/accounts/agent_repair.ts";
 import type { Damage } from "../../../../mysql/accounts/replica_guard.ts";
 import { databaseCauseOf } from "../../../../mysql/client/client_error.ts";
+import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
+import { dialectOf } from "../../../../mysql/sql/dialect.ts";
 import { quoteAccount } from "../../../../mysql/sql/quote.ts";
 import { replicas } from "../../../../raft/model/quorum.ts";
 import { isManaged } from "../../../../raft/model/state.ts";
@@ -41,6 +44,7 @@ export class AccountWatch {
   #saved: SavedAccount | null | undefined;
   #agent: Finding | null = null;
   #damage: readonly string[] = [];
+  #persisting: readonly Damage[] = [];
   /** When each change was repaired. */
   readonly #restored = new Map<string, number>();
   #unreadable: { readonly since: number; readonly why: string } | null = null;
@@ -101,17 +105,19 @@ export class AccountWatch {
     const request = { version: polled.version, saved: this.#saved, replicas: replicas(membership) };
     const result = await database.accountGuard.check({ ...request, isPrimary });
     if (result === null) return;
-    if (!isPrimary) this.#damage = [];
+    if (!isPrimary) this.#damage = this.#persisting = [];
     else if (result.replication !== null) this.#onReplication(result.replication);
     await this.#onAgent(result.agent);
   }
 
-  #onReplication(found: readonly Damage[]): void {
+  #onReplication(all: readonly Damage[]): void {
+    this.#persisting = all.filter(({ persists }) => persists);
+    const found = all.filter(({ persists }) => !persists);
     const before = this.#damage;
     this.#damage = [...Map.groupBy(found, ({ what }) => what)].flatMap(([what, group]) =>
       what === null ? [] : `${accountsOf(group)} ${what}`
     );
-    if (found.length > 0) return;
+    if (all.length > 0) return;
     for (const change of before) this.#onRestored(change);
   }
 
@@ -143,6 +149,12 @@ export class AccountWatch {
       ...this.#agent ? [this.#agent] : [],
       ...this.#saved?.addedPassword ? [secondPassword(this.#saved)] : [],
       ...this.#damage.map((message): Finding => ({ name, message, fix: restores })),
+      ...this.#persisting.map(({ user, what }): Finding => ({
+        name,
+        message: `the replication account ${user} ${what}, also after its repair`,
+        fix: "check that the replicas can log in; the agent does not repeat the repair",
+      })),
+      ...blockedApplier(this.#saved, this.#options.facts()),
       ...now - since >= unreadableMs ? [failedCheck(name, unreadable)] : [],
       ...[...this.#restored.keys()].map((change): Finding => ({
         name: "account_restored",
@@ -177,4 +189,20 @@ function secondPassword({ user, host }: SavedAccount): Finding {
       "own again, so both are valid",
     fix: `${updateFile}, and run "ALTER USER ${account} DISCARD OLD PASSWORD" on the primary`,
   };
+}
+
+function blockedApplier(
+  saved: SavedAccount | null | undefined,
+  facts: ServerFacts | null,
+): Finding[] {
+  const channel = facts?.upstream ?? facts?.replication;
+  if (!saved || !facts || !channel || !blocksCreation(saved, channel)) return [];
+  const account = quoteAccount(saved.user, saved.host);
+  const start = dialectOf(facts.version).startReplica.replace(/ FOR .*/, "");
+  return [{
+    name: "account_changed",
+    message: `the applier has stopped on CREATE USER for the agent's account ${account}, which ` +
+      "exists here, because the agent restores it after a DROP USER",
+    fix: onReadOnlyServer(`DROP USER ${account}; ${start}`),
+  }];
 }
