@@ -105,3 +105,15 @@ Deno.test("a start on the previous release is not reported as complete", async (
   const answer = await callSlow(peers, "a:1", { method: "mysql.start", params: {}, deadlineMs });
   assert.deepEqual(answer, errorResult("version", "upgrade"));
 });
+
+Deno.test("an offer of the previous release is requested again while it applies a transaction", async () => {
+  const message = "The donor loads the clone plugin after a long transaction that it is applying";
+  const busy = errorResult("busy", message, [message]);
+  const last = errorResult("busy", "something else");
+  const answers = [busy, busy, last];
+  const peers: Peers = { call: () => Promise.resolve(answers.shift() ?? assert.fail()) };
+  const said: string[] = [];
+  const report = (line: string) => said.push(line);
+  const call = { method: "copy.offer", params: {}, deadlineMs, report } as const;
+  assert.deepEqual([await callSlow(peers, "a:1", call), said], [last, [message]]);
+});

@@ -144,3 +144,9 @@ export function reportsNoCertificate(errorName: string): boolean {
 
 /** Its `cluster follow` cannot decode the `copy.offer` of another site without these. */
 export const offerFields = { dataBytes: 0 };
+
+/** Its donor refuses `copy.offer` as busy with this reason after `limitMs`, and its caller asks again. */
+export const offerPolling = {
+  limitMs: 5_000,
+  reason: "The donor loads the clone plugin after a long transaction that it is applying",
+};

@@ -1,7 +1,7 @@
 /** The caller's side of slow methods: starts a run and follows it. See `schemas/runs.ts`. */
 import { type Clock, wait } from "../../../lib/clock.ts";
 import { accessOf, type Result, type SlowMethod } from "../../schemas/methods.ts";
-import { previousPoll } from "../../schemas/previous_release.ts";
+import { offerPolling, previousPoll } from "../../schemas/previous_release.ts";
 import { canceledText, pageMs, pageOf } from "../../schemas/runs.ts";
 import {
   type AgentCall,
@@ -11,6 +11,7 @@ import {
   errorResult,
   isError,
   type Peers,
+  reasonsOf,
   type RpcRequest,
 } from "./calls.ts";
 
@@ -81,6 +82,10 @@ export async function callSlow<M extends SlowMethod>(
         await cancel(next);
         throw error;
       }
+    } else if (reasonsOf(answer.failed).includes(offerPolling.reason)) {
+      heardAt = now();
+      if (next === null) call.report?.(last = offerPolling.reason);
+      next = { method, params: call.params };
     } else if (!signal?.aborted) {
       if (now() - startedAt >= limitMs && answer.failed.message === canceledText) return timedOut();
       const isSilent = !clock || now() - heardAt >= Math.max(silenceMs, deadlineMs);

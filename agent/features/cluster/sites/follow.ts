@@ -23,6 +23,7 @@ import type { NodeStatus } from "../../../schemas/status.ts";
 import { createCluster } from "../../../transport/rpc/agents.ts";
 import { gatherCluster } from "../../../diagnosis/cluster/gather.ts";
 import { endPause, startPause } from "../../../operations/pause.ts";
+import { createCopyCalls } from "../../data/copies/copy_calls.ts";
 import { isPrimary, primaryState, type SiteContext } from "./context.ts";
 import { findExtra } from "./extra.ts";
 import { planFollow, readSummary, type ServerSummary } from "./follow_plan.ts";
@@ -301,7 +302,7 @@ export class FollowJob {
         params,
         deadlineMs: readMs,
       });
-      if (clones) await call(peers, leader.id, { method: "copy.offer", params: {} });
+      if (clones) await createCopyCalls(peers, this.#context.clock).offer(leader.id, this.#task);
     }
     if (!clones) return false;
     await this.#setPaused(true);

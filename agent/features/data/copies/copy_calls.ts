@@ -34,7 +34,7 @@ import type { CopyControl } from "../../../../backup/physical/copy_method.ts";
 import { type Clock, pollUntil } from "../../../../lib/clock.ts";
 import { reminders, SharedWork, type Waiter } from "../../../../lib/long_work.ts";
 import { dictionaryScanMs } from "../../../../mysql/facts/engines.ts";
-import { offerFields } from "../../../schemas/previous_release.ts";
+import { offerFields, offerPolling, previousRelease } from "../../../schemas/previous_release.ts";
 import { CLONE_USER } from "../../../schemas/jobs.ts";
 import { callOrThrow } from "../../peer_calls.ts";
 
@@ -83,7 +83,7 @@ const deadlineMs = 25_000;
 const queryMs = 20_000;
 const scanReminderMs = 20_000;
 const applierReminderMs = 5_000;
-const applierPolling = { limitMs: Infinity, everyMs: 1_000 };
+const applierEveryMs = 1_000;
 
 /** The cluster's clone account. */
 export function cloneAccount(secret: Secret): CloneAccount {
@@ -159,16 +159,18 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
       const bound = params.bound ? await options.confirm(loggedOf(sets), since) : null;
       return { ...sets, ...bound !== null && { bound } };
     },
-    "copy.offer": async (_, { signal, report }) => {
+    "copy.offer": async (_, { signal, report, version }) => {
       checkRedo();
       using _reminders = reminders(clock, applierReminderMs, (seconds) =>
         report(
           `Waited ${seconds} s for ${self} to apply a long transaction, after which it can load ` +
             "the clone plugin",
         ));
-      await refusing(() =>
-        pollUntil(clock, { ...applierPolling, signal }, () => server.loadPlugin())
-      );
+      const limitMs = version === previousRelease ? offerPolling.limitMs : Infinity;
+      const polling = { limitMs, everyMs: applierEveryMs, signal };
+      if (!await refusing(() => pollUntil(clock, polling, () => server.loadPlugin()))) {
+        throw new RpcError("busy", offerPolling.reason, { reasons: [offerPolling.reason] });
+      }
       return { ...await refusing(() => offerOf(ask)), ...offerFields };
     },
     "copy.admit": async () => {

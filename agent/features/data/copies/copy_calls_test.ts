@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { copyCallMethods, type DonorServer } from "./copy_calls.ts";
 import { FakeClock } from "../../../../tests/fakes/clock.ts";
 import { wait } from "../../../../lib/clock.ts";
+import { previousRelease } from "../../../schemas/previous_release.ts";
 
 /** A donor of the given version that records the queried tables. */
 function donor(version: string, hasUncheckedRedo = () => false) {
@@ -81,6 +82,17 @@ Deno.test("an offer waits for the applier until its caller has gone", async () =
   await refused;
   assert.match(said.at(-1) ?? "", /^Waited 80 s for a:1 to apply a long transaction/);
   assert.equal(clock.waiting, 0);
+});
+
+Deno.test("the previous release is told after 5 s to ask for the offer again", async () => {
+  const { methods, server, clock } = donor("8.0.40");
+  server.loadPlugin = () => Promise.resolve(false);
+  let failure = {};
+  Promise.resolve(methods["copy.offer"]?.({}, { ...context, version: previousRelease }))
+    .catch(({ kind, reasons }) => failure = { kind, reasons });
+  await clock.advance(7_000);
+  const reason = "The donor loads the clone plugin after a long transaction that it is applying";
+  assert.deepEqual(failure, { kind: "busy", reasons: [reason] });
 });
 
 Deno.test("no copy begins while the donor's redo log has blocks without checksums", async () => {
