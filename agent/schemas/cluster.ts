@@ -121,6 +121,12 @@ export const addParams = v.object({
   ignoreManagers: v.optional(v.boolean(), false),
 });
 
+export const planAddParams = v.object({
+  ...addParams.entries,
+  /** From `xenon join`: the members that it removes first. If present, the preflight runs too. */
+  leaving: v.optional(v.array(v.string())),
+});
+
 export const addPlanSchema = v.object({ sentences: lines, report: lines, obstacles: lines });
 
 /** One change of the member list, forwarded to the leader. */

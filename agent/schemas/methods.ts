@@ -172,7 +172,7 @@ export const methods = {
 
   "cluster.examine": read(none, proofSchema),
   "cluster.survey": read(none, renamed(cluster.failoverInventorySchema)),
-  "cluster.planAdd": internal(cluster.addParams, renamed(cluster.addPlanSchema)),
+  "cluster.planAdd": internal(cluster.planAddParams, renamed(cluster.addPlanSchema)),
   "cluster.add": slow(admin(cluster.addParams, report)),
   "cluster.addIdle": admin(cluster.nodesParams, report),
   "cluster.remove": admin(cluster.removeParams, report),

@@ -86,6 +86,7 @@ function localSystem(context: HostContext, settings = () => context.settings): L
   return {
     configPath: found.path,
     installAgent: () => installed ??= installAgent(context),
+    canInstallAgent: async () => !!await (await services.openDoctor()).planSetup?.(found.path),
     async readReplication() {
       const { replication = readNodeReplication } = await services.openDoctor();
       return await replication(settings());

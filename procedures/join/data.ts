@@ -34,7 +34,12 @@ export function isEmptyServer(node: NodeReplication): boolean {
 export function compareData(
   own: NodeReplication,
   source: NodeReplication | undefined,
-  { status, hasCluster }: { readonly status: NodeStatus | null; readonly hasCluster: boolean },
+  { status, hasCluster, isListed = false }: {
+    readonly status: NodeStatus | null;
+    readonly hasCluster: boolean;
+    /** The member list has this host's address. */
+    readonly isListed?: boolean;
+  },
 ): OwnData {
   const { server } = own;
   if (!source?.server) return { kind: "uncompared", detail: source?.error || "no server responds" };
@@ -54,8 +59,12 @@ export function compareData(
   const former = status?.cluster ? status : null;
   const known = former && dataOfMember(former);
   if (known?.kind === "foreign") return { ...known, ...traits };
-  // `cluster add` examines a new server that takes part in replication.
-  if (former !== null || server.channels.length + server.readers.length === 0) {
+  // `cluster add` examines a new server that takes part in replication. At a member's address, that
+  // may be only after the removal.
+  if (
+    former !== null || hasCluster && isListed ||
+    server.channels.length + server.readers.length === 0
+  ) {
     const detail = subtract(extraOver(server, source.server), position(former?.errant ?? ""));
     const lacksGtids = server.gtidExecuted === "" && server.hasData;
     if (detail !== "" || lacksGtids) return { kind: "foreign", detail, ...traits };

@@ -79,3 +79,13 @@ Deno.test("a copy that starts in the second of its request counts, also for a re
   await copyData(host as never, members as never, copy);
   assert.equal(jobs.length, 2);
 });
+
+Deno.test("a server in replication is compared at a member's address, even without an agent", () => {
+  const how = { status: null, hasCluster: true, isListed: true };
+  for (const link of [{ channels: [{ retrieved: "" }] }, { readers: [{}] }]) {
+    const kindOf = (gtidExecuted: string) =>
+      compareData(node({ ...link, gtidExecuted }), primary, how).kind;
+    assert.equal(kindOf(`${theirs}:1-4`), "usable");
+    assert.equal(kindOf(`${theirs}:1-9,${ours}:1`), "foreign");
+  }
+});

@@ -162,6 +162,17 @@ function lastForEach(findings: readonly Finding[]): readonly Finding[] {
   ];
 }
 
+/** Throws if this user cannot start the agent. Changes nothing. */
+export async function checkAgent({ system }: Host): Promise<void> {
+  if (!await system.canInstallAgent()) throw needsSystemd(system.configPath);
+}
+
+function needsSystemd(configPath: string): Refusal {
+  return new Refusal("Cannot start the agent, because that needs root and systemd", {
+    next: `start xenon agent --config ${quoteShell(configPath)} yourself, and repeat the command`,
+  });
+}
+
 /** Starts the agent, now and at every boot. Returns whether that changed anything. */
 export async function enableAgent(host: Host): Promise<boolean> {
   const unit = await readUnit(agentUnit).catch(() => null);
@@ -174,9 +185,7 @@ export async function enableAgent(host: Host): Promise<boolean> {
       const next = "read journalctl -u xenon, and repeat the command";
       throw new Refusal("Cannot start the agent", { cause, next });
     }
-    throw new Refusal("Cannot start the agent, because that needs root and systemd", {
-      next: `start xenon agent --config ${quoteShell(configPath)} yourself, and repeat the command`,
-    });
+    throw needsSystemd(configPath);
   });
   return true;
 }

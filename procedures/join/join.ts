@@ -27,7 +27,7 @@ import { useClusterLogin } from "./configure.ts";
 import { checkCopy, compareData, copyData, isEmptyServer, readServers } from "./data.ts";
 import { finish } from "./finish.ts";
 import { formCluster } from "./found.ts";
-import { enableAgent, prepareHost } from "./host.ts";
+import { checkAgent, enableAgent, prepareHost } from "./host.ts";
 import type { Joining } from "./ports.ts";
 
 export interface JoinResult {
@@ -104,9 +104,11 @@ export async function planJoin(joining: Joining): Promise<readonly JoinStep[]> {
   }
   const has = (kind: JoinStep["kind"]) => steps.some((step) => step.kind === kind);
   if (has("prepare")) await prepare(run, members, { copies: has("copy"), dryRun: true });
+  if (has("checkAgent")) await checkAgent(run);
   // Only an agent can run the other checks.
+  const check = steps.find((step) => step.kind === "checkAdd");
   if (own?.backup.state === "NONE" && has("copy")) await checkCopy(run, members);
-  else if (own !== null && has("checkAdd")) await checkAdd(run, members);
+  else if (own !== null && check) await checkAdd(run, members, check.leaving);
   return steps;
 }
 
@@ -135,12 +137,13 @@ async function readFacts(run: Run): Promise<JoinFacts> {
     done: run.done,
     date: run.clock.date(),
   };
-  const isSettled = own !== null && !hasLostState(own) && cluster?.view.members.includes(local);
+  const isListed = cluster?.view.members.includes(local) === true;
+  const isSettled = own !== null && !hasLostState(own) && isListed;
   if (cluster === null || isSettled) return { ...facts, data: { kind: "usable" } };
   const server = await system.readReplication();
   const [source] = await readServers(run, [cluster.view.id]);
   const hasCluster = hasStarted(cluster.view);
-  return { ...facts, data: compareData(server, source, { status: own, hasCluster }) };
+  return { ...facts, data: compareData(server, source, { status: own, hasCluster, isListed }) };
 }
 
 function withShortDeadlines({ cluster, late }: Run): Cluster {
@@ -211,7 +214,9 @@ async function execute(
     case "checkCopy":
       return await checkCopy(run, members);
     case "checkAdd":
-      return await checkAdd(run, members);
+      return await checkAdd(run, members, step.leaving);
+    case "checkAgent":
+      return await checkAgent(run);
     case "awaitCount":
       return await awaitFullCount(run, () => members.view, { report });
     case "startAgent":
@@ -255,12 +260,12 @@ async function change(run: Run, { view }: Gathered, verb: ChangeVerb, node: stri
   }
 }
 
-async function checkAdd({ cluster, limits }: Run, { view }: Gathered): Promise<void> {
+async function checkAdd({ cluster, limits }: Run, { view }: Gathered, leaving: readonly string[]) {
   const next = "correct that, and repeat xenon join";
   const { obstacles } = await callOrRefuse(cluster, {
     node: view.id,
     method: "cluster.planAdd",
-    params: { nodes: [cluster.local] },
+    params: { nodes: [cluster.local], leaving: [...leaving] },
     deadlineMs: limits.callMs,
     next,
   });

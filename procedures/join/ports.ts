@@ -55,6 +55,8 @@ export interface LocalSystem {
   readonly configPath: string;
   /** Installs what the agent's unit needs. False if this user cannot start it with systemd. */
   installAgent(): Promise<boolean>;
+  /** The dry run of `installAgent`. */
+  canInstallAgent(): Promise<boolean>;
   readReplication(): Promise<NodeReplication>;
   readFacts(): Promise<HostFacts>;
   /** Checks the files that the configuration refers to. */

@@ -436,3 +436,31 @@ layoutTest(
     assert.ok((stderr + stdout).trimEnd().split("\n").length <= 10, stderr + stdout);
   },
 );
+
+for (const isInPlace of [false, true]) {
+  const whose = isInPlace ? "its own" : "a new";
+  layoutTest("2+witness", `a conflict on ${whose} host keeps the old member`, async (cluster) => {
+    const { primary, replica, retire } = cluster;
+    if (isInPlace) await loseState(replica);
+    else {
+      replica.host.losePower();
+      retire(replica);
+    }
+    const host = isInPlace ? replica : await newHost(cluster, replica);
+    const { variables } = host.mysql.server!;
+    const own = variables.get("server_id")!;
+    const setServerId = async (id: string | number) => {
+      await host.stopAgent("SIGKILL");
+      variables.set("server_id", `${id}`);
+      await host.startAgent();
+    };
+    await setServerId(primary.number);
+    const command = `join --replace ${replica.id} --yes`;
+    assert.match(await host.refusal(`${command} --dry-run`), /both have server_id/);
+    assert.match(await host.refusal(command), /both have server_id/);
+    const status = await primary.status();
+    assert.ok(status?.voters.includes(replica.id) && !status.readOnly);
+    await setServerId(own);
+    await host.xenon(command);
+  });
+}

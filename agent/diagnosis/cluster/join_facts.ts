@@ -88,8 +88,10 @@ export type JoinStep =
     | { readonly kind: "prepare"; readonly copies: boolean }
     | { readonly kind: "remove"; readonly node: string }
     | { readonly kind: "add"; readonly idle: boolean }
-    /** The dry runs of the rebuild and of `cluster add`. */
-    | { readonly kind: "checkCopy" | "checkAdd" }
+    /** The dry run of `cluster add` with its preflight, as if `leaving` had been removed. */
+    | { readonly kind: "checkAdd"; readonly leaving: readonly string[] }
+    /** The dry runs of the rebuild and of the agent's start. */
+    | { readonly kind: "checkCopy" | "checkAgent" }
     /** Bootstraps or adopts the invited hosts. The join ends here unless all of them are ready. */
     | { readonly kind: "form" }
     | { readonly kind: "record" | "startAgent" | "suspend" | "copy" | "awaitCount" | "finish" }

@@ -178,6 +178,7 @@ function* enter(facts: ClusterFacts, dead: string | undefined, copies: boolean):
   const suspension = [...suspend(facts, dead)];
   // `cluster add` has a server's data verified only if its agent has never had a member list.
   if (dead === local && own === null && !copies) {
+    if (!done.has("checkAgent")) yield { kind: "checkAgent" };
     return yield* [...suspension, ...remove(facts, dead), ...startAgent(facts), ...add(facts)];
   }
   yield* startAgent(facts);
@@ -190,8 +191,9 @@ function* enter(facts: ClusterFacts, dead: string | undefined, copies: boolean):
     const isRunning = own !== null && own.backup.state !== "NONE";
     const changesFirst = suspension.length > 0 || dead === local;
     if (changesFirst && !isRunning && !done.has("checkCopy")) yield { kind: "checkCopy" };
-  } else if (!cluster.view.members.includes(local) && !staysIdle(facts) && !done.has("checkAdd")) {
-    if (suspension.length > 0 || dead !== undefined && !removesLast) yield { kind: "checkAdd" };
+  } else if (!isMember(facts) && !staysIdle(facts) && !done.has("checkAdd")) {
+    const leaving = dead === undefined || removesLast ? [] : [dead];
+    if (suspension.length + leaving.length > 0) yield { kind: "checkAdd", leaving };
   }
   yield* suspension;
   if (dead === local) yield* remove(facts, dead);

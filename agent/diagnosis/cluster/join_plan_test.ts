@@ -61,7 +61,8 @@ Deno.test("a new host takes a member's address only on request", () => {
   assert.equal(plan({ local: dead }), "address_taken");
   const request = { replace: dead };
   assert.equal(plan({ local: dead, request }), "prepare checkCopy remove copy add");
-  assert.equal(plan({ local: dead, request, data: { kind: "usable" } }), "prepare remove add");
+  const data = { kind: "usable" } as const;
+  assert.equal(plan({ local: dead, request, data }), "prepare checkAgent remove add");
   assert.equal(plan({ ...reinstalled, own: statusOf(dead) }), "");
 });
 
@@ -85,7 +86,7 @@ Deno.test("the progress of 0.9.0 after a removal leads to the copy that it lacke
 
 Deno.test("data is judged before anything changes, and replaced only if it is the cluster's", () => {
   const copy = "prepare checkCopy remove copy add";
-  assert.equal(plan({ ...reinstalled, data: { kind: "usable" } }), "prepare remove add");
+  assert.equal(plan({ ...reinstalled, data: { kind: "usable" } }), "prepare checkAdd remove add");
   assert.equal(plan({ ...reinstalled, data: { kind: "outdated" } }), copy);
   assert.equal(plan({ ...reinstalled, data: { kind: "foreign" } }), "data_foreign");
   const request = { replace: dead, discardData: true };

@@ -24,6 +24,8 @@ interface JoinRequest {
   readonly unreachable: readonly NodeUnreachable[];
   readonly idle: boolean;
   readonly dryRun?: boolean;
+  /** See `planAddParams`. */
+  readonly leaving?: readonly string[] | undefined;
   readonly primary?: string | undefined;
 }
 
@@ -47,8 +49,9 @@ export async function checkJoin(
   self: NodeInfo,
   request: JoinRequest,
 ): Promise<AddResult> {
-  const { idle, dryRun, primary } = request;
-  const leader = await withCurrentSet(options, await fetchLeaderInfo(options) ?? self);
+  const { idle, dryRun = false, primary, leaving } = request;
+  const current = await withCurrentSet(options, await fetchLeaderInfo(options) ?? self);
+  const leader = { ...current, members: current.members.filter((id) => !leaving?.includes(id)) };
   const formed = nodesToAdd(leader, request);
   if (formed.kind !== "join") return formed;
   const { newNodes } = formed;
@@ -70,9 +73,12 @@ export async function checkJoin(
   const members = nodes.filter(({ id }) => leader.members.includes(id) && !isNew(id));
   const witness = witnessBlocker(leader, { members, newNodes }, idle);
   if (witness !== null) return refusal([], [witness]);
-  if (dryRun) return { ...formed, joiners, report };
-  const problems = await options.checkNodes({ members, newNodes, leader: options.leader() });
+  // The preflight may create a temporary account on a new server, which a plain dry run must not do.
+  const problems = dryRun && leaving === undefined
+    ? []
+    : await options.checkNodes({ members, newNodes, leader: options.leader(), existing: dryRun });
   if (problems.length > 0) return refusal(newNodes, problems);
+  if (dryRun) return { ...formed, joiners, report };
   return joiners.length === 0 ? formed : { ...formed, joiners };
 }
 

@@ -31,6 +31,8 @@ export interface AddRequest extends StartOptions {
   readonly alone: boolean;
   /** Only describes what would be done. */
   readonly dryRun?: boolean;
+  /** See `planAddParams`. */
+  readonly leaving?: readonly string[] | undefined;
 }
 
 /**

@@ -24,7 +24,7 @@ export interface PreflightNodes {
   readonly newNodes: readonly Fingerprint[];
   /** The node that will create their accounts; absent at a bootstrap. */
   readonly leader?: string;
-  /** Test the existing accounts, and create no temporary ones. */
+  /** Test the existing accounts of members, and create no temporary ones there. */
   readonly existing?: boolean;
 }
 
