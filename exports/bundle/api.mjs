@@ -4,7 +4,6 @@ import {
   createApiClient
 } from "./shared_api_mod.mjs";
 import "./shared_api_gtid_mod.mjs";
-import "./shared_api_gtid_mod.mjs";
 export {
   ApiError,
   createApiClient

@@ -3,7 +3,6 @@ import {
   gtid
 } from "./shared_gtid_mod.mjs";
 import "./shared_api_gtid_mod.mjs";
-import "./shared_api_gtid_mod.mjs";
 export {
   gtid
 };

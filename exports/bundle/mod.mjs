@@ -6,7 +6,6 @@ import {
   RPC_ANSWER_BYTES_MAX,
   RPC_CALL_BYTES_MAX,
   RPC_VERSION,
-  after,
   cacheLast,
   commonEnvelope,
   createApiClient,
@@ -27,7 +26,6 @@ import {
 import {
   gtid
 } from "./shared_gtid_mod.mjs";
-import "./shared_api_gtid_mod.mjs";
 import "./shared_api_gtid_mod.mjs";
 
 // agent/config/secret.ts
@@ -209,6 +207,14 @@ function decrypt(sealed, { key, label }) {
 function keyOf(secret, purpose, salt) {
   const key = hkdfSync("sha256", secret.reveal(), salt, `xenon sealed ${purpose} 1`, keyBytes);
   return new Uint8Array(key);
+}
+
+// lib/real_clock.ts
+var timeoutMsMax = 2 ** 31 - 1;
+function after(ms, call) {
+  const schedule = (leftMs) => leftMs > timeoutMsMax ? setTimeout(() => timer = schedule(leftMs - timeoutMsMax), timeoutMsMax) : setTimeout(call, leftMs);
+  let timer = schedule(ms > 0 ? Math.ceil(ms) : 0);
+  return () => clearTimeout(timer);
 }
 
 // agent/transport/rpc/peers.ts
