@@ -328,7 +328,7 @@ Deno.test("a manifest that is written in batches is complete and sealed", async 
   assert.deepEqual(await readManifestHead(backup), { ...manifest, files: [] });
 });
 
-Deno.test("an unverified table fails a local backup, and makes a repository's backup partial", async () => {
+Deno.test("an unverified table fails every backup, and only MEMORY tables make one partial", async () => {
   using place = new Place();
   const tables = [{ schema: "shop", name: "audit", engine: "ARCHIVE" }];
   const inventory = { ...plainInventory, tables };
@@ -352,11 +352,13 @@ Deno.test("an unverified table fails a local backup, and makes a repository's ba
     takeBackup({
       ...local,
       methods,
-      watchTables: () => Promise.resolve(() => Promise.resolve([])),
+      skipsMemory: true,
       store: (_, facts) => Promise.resolve(`${facts.method} lacks ${facts.excluded?.[0]?.name}`),
     }, task(place).job);
-  assert.equal(await stored([lossy]), "xtrabackup lacks audit");
-  assert.equal(await stored([{ ...method, name: "clone" }, lossy]), "clone lacks audit");
+  await assert.rejects(stored([lossy]), /shop\.audit \(ARCHIVE\) are not copied/);
+  await assert.rejects(stored([{ ...method, name: "clone" }]), /shop\.audit \(ARCHIVE\) changed/);
+  tables[0]!.engine = "MEMORY";
+  assert.equal(await stored([method]), "xtrabackup lacks audit");
   tables.pop();
   await assert.rejects(stored([lossy]), /shop\/audit\.ARZ are not copied/);
 });

@@ -65,7 +65,10 @@ export class TableRepair {
 
 const purgeMs = 600_000;
 
-function setExecMode({ version }: ServerFacts, mode: "IDEMPOTENT" | "STRICT") {
+export function setExecMode(
+  { version }: Pick<ServerFacts, "version">,
+  mode: "IDEMPOTENT" | "STRICT",
+) {
   const sql = has(version, "variables with replica and source")
     ? `SET GLOBAL replica_exec_mode = '${mode}'`
     : `SET GLOBAL slave_exec_mode = '${mode}'`;

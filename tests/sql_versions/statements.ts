@@ -41,6 +41,7 @@ import { objectStatements } from "./object_statements.ts";
 import { saidInRelease } from "./release_statements.ts";
 import { skipSettingColumns } from "../../mysql/replication/skip_settings.ts";
 import { sharedLockClause } from "../../mysql/verify/checksum_sql.ts";
+import { setExecMode } from "../../mysql/operations/table_repair.ts";
 import { connectUpstream } from "../../mysql/plans/plan_upstream.ts";
 
 const source = { host: "b", port: 3306, user: "repl", password: "p" };
@@ -57,6 +58,7 @@ export async function saidTo(
   return {
     "agent/diagnosis/checks/variables.ts": persisted(version),
     ...saidInRelease(version),
+    "mysql/operations/table_repair.ts": [setExecMode(facts, "STRICT").sql],
     "backup/physical/clone/offer.ts": [sizeQuery(version)],
     "backup/physical/fixed_settings.ts": [fixedQuery],
     "backup/temporary/server_settings.ts": Object.values(settingsQueries(version)).filter((sql) =>

@@ -75,6 +75,7 @@ Deno.test("tables outside InnoDB are repaired after an unclean start", async (te
     {
       await using _first = await writeFileTables(next, 800_000);
       await using _second = await writeFileTables(next, 1_000_000);
+      // deno-lint-ignore xenon/no-prose-pattern -- the status is the same before and after the check
       await primary.waitForLog(/are checked after the unclean start/);
     }
     await assertSameTables(cluster, next);

@@ -177,11 +177,14 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
   const events: Event[] = [];
   let state = stateOf({});
   let checked = false;
+  const remembered: unknown[] = [];
   const rewind = rewindWith({
     log: { write: (_, message) => void said.push(message) },
     state: () => state,
     post: (event) => void events.push(event),
-    store: fakeStore(() => ({ errant: `${own}:6`, semiSyncCheck: checked })),
+    store: Object.assign(fakeStore(() => ({ errant: `${own}:6`, semiSyncCheck: checked })), {
+      remember: (change: unknown) => Promise.resolve(void remembered.push(change)),
+    }),
     open: () => {
       // The later leader fails meanwhile, but it was elected, so it still counts.
       state = stateOf({});
@@ -205,6 +208,7 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
   state = stateOf({ leader: { term: 4, writable: true } });
   assert.equal(await rewind.startBlocker(false), null);
   assert.deepEqual(cuts, [`${own}:7-8`]);
+  assert.deepEqual(remembered, [{ rewoundTables: {} }]);
   assert.deepEqual(events, [{
     kind: "rewound",
     at: 1_000,
