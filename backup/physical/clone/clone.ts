@@ -215,9 +215,12 @@ async function missingPrivileges(
       programName: "xenon-job",
     });
     const query = (sql: string, deadlineMs = statementMs) => connection.query(sql, { deadlineMs });
-    const rows = await query(
-      "SELECT PRIVILEGE_TYPE AS name FROM information_schema.USER_PRIVILEGES",
+    // With SELECT, the table lists the privileges of all accounts.
+    const all = await query(
+      "SELECT PRIVILEGE_TYPE AS name, GRANTEE AS account, CURRENT_USER() AS own " +
+        "FROM information_schema.USER_PRIVILEGES",
     );
+    const rows = all.filter(({ account, own }) => String(account).replaceAll("'", "") === own);
     const missing = clonePrivileges.filter((name) => !rows.some((row) => row.name === name));
     const isOptional = missing.length > 0 && missing.every((name) => lockPrivileges.includes(name));
     const server = { query, version: await readVersion(query) };
