@@ -123,7 +123,7 @@ export const addParams = v.object({
 
 export const planAddParams = v.object({
   ...addParams.entries,
-  /** From `xenon join`: the members that it removes first. If present, the preflight runs too. */
+  /** From `xenon join`: the members that it removes first. If present, conflicts are checked too. */
   leaving: v.optional(v.array(v.string())),
 });
 

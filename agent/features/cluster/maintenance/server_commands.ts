@@ -325,6 +325,8 @@ export class ServerCommands {
       (seconds) =>
         report(`mysqld ${identity.pid} has been stopping for ${seconds} s; ${killAdvice}`),
     );
+    // The status must show the stop before the next command can rely on this server.
+    await this.#until(killMs, () => this.#options.watch.identity?.pid !== identity.pid);
   }
 
   /** Null if the server is not running. Refuses if a foreign server runs in its place. */

@@ -18,6 +18,7 @@ import {
 import { isMember, leaveFirst, type NodeUnreachable } from "../../monitoring/status/node_info.ts";
 import type { NodeInfo } from "../../../schemas/cluster.ts";
 import { readJoiners, withCurrentSet } from "./prepare_servers.ts";
+import { conflictsOf } from "./preflight.ts";
 
 interface JoinRequest {
   readonly nodes: readonly NodeInfo[];
@@ -73,10 +74,11 @@ export async function checkJoin(
   const members = nodes.filter(({ id }) => leader.members.includes(id) && !isNew(id));
   const witness = witnessBlocker(leader, { members, newNodes }, idle);
   if (witness !== null) return refusal([], [witness]);
-  // The preflight may create a temporary account on a new server, which a plain dry run must not do.
-  const problems = dryRun && leaving === undefined
-    ? []
-    : await options.checkNodes({ members, newNodes, leader: options.leader(), existing: dryRun });
+  // The probes of the preflight need accounts, which a primary without a replica cannot commit.
+  const conflicts = leaving === undefined ? [] : conflictsOf({ members, newNodes });
+  const problems = dryRun
+    ? conflicts.map(({ sentence }) => sentence)
+    : await options.checkNodes({ members, newNodes, leader: options.leader() });
   if (problems.length > 0) return refusal(newNodes, problems);
   if (dryRun) return { ...formed, joiners, report };
   return joiners.length === 0 ? formed : { ...formed, joiners };

@@ -24,7 +24,7 @@ export interface PreflightNodes {
   readonly newNodes: readonly Fingerprint[];
   /** The node that will create their accounts; absent at a bootstrap. */
   readonly leader?: string;
-  /** Test the existing accounts of members, and create no temporary ones there. */
+  /** Test the existing accounts, and create no temporary ones. */
   readonly existing?: boolean;
 }
 
@@ -44,6 +44,17 @@ export async function runPreflight(
 /** Conflicts (`unlike`), or else connectivity problems (`unreached`). */
 export type PreflightResult = Result<"cluster.examine">;
 
+/** Problems between existing members do not block a new one. */
+export function conflictsOf({ members, newNodes }: PreflightNodes): PreflightResult["unlike"] {
+  return findConflicts([...members, ...newNodes])
+    .filter(({ nodes }) => newNodes.some(({ id }) => nodes.includes(id)))
+    .map((conflict) => ({
+      name: conflict.name,
+      setting: conflict.about,
+      sentence: describe(conflict),
+    }));
+}
+
 export async function examine(
   parts: PreflightParts,
   request: PreflightNodes,
@@ -51,13 +62,7 @@ export async function examine(
   const { members, newNodes, leader, existing = false } = request;
   const isNew = (id: string) => newNodes.some((node) => node.id === id);
   const all = [...members, ...newNodes];
-  // Problems between existing members do not block a new one.
-  const unlike = findConflicts(all).filter(({ nodes }) => nodes.some(isNew))
-    .map((conflict) => ({
-      name: conflict.name,
-      setting: conflict.about,
-      sentence: describe(conflict),
-    }));
+  const unlike = conflictsOf(request);
   // With a duplicate UUID or address, the probes would give misleading results.
   if (unlike.length > 0) return { unlike, unreached: [] };
   const errors: (readonly [id: string, message: string])[] = [];
