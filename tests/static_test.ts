@@ -66,7 +66,8 @@ function isShellScript(path: string): boolean {
 async function assertSucceeds(...command: readonly string[]): Promise<void> {
   const result = await run(command, {
     directory: root,
-    deadlineMs: 1_500_000,
+    // The runner gives these checks a low priority, so they may last as long as the whole suite.
+    deadlineMs: 3_600_000,
     stderrBytesMax: 1e6,
   });
   assert.ok(

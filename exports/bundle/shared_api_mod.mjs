@@ -5242,7 +5242,7 @@ var addParams = v26.object({
 });
 var planAddParams = v26.object({
   ...addParams.entries,
-  /** From `xenon join`: the members that it removes first. If present, the preflight runs too. */
+  /** From `xenon join`: the members that it removes first. If present, conflicts are checked too. */
   leaving: v26.optional(v26.array(v26.string()))
 });
 var addPlanSchema = v26.object({

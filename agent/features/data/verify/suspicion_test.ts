@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { skipSettingsOf } from "../../../../mysql/replication/skip_settings.ts";
-import type { NodeId } from "../../../../raft/model/types.ts";
 import { settle } from "../../../../tests/fakes/clock.ts";
 import { noJobs } from "../../../../tests/fakes/context.ts";
 import { followerWith } from "../../../../tests/fakes/mysql_server.ts";
 import { Store } from "../../../state/store.ts";
+import type { NodeId } from "../../../../raft/model/types.ts";
 import { SuspicionTracker } from "./suspicion.ts";
 
 const strict = followerWith({});
@@ -27,6 +27,7 @@ function openStore(disk: Map<string, string>): Promise<Store> {
 async function trackerAfter(polls: readonly ServerFacts[], disk = new Map<string, string>()) {
   const store = await openStore(disk);
   const tracker = new SuspicionTracker({
+    self: "a:8801" as NodeId,
     store,
     log: { write() {} },
     date: () => 0,
