@@ -98,7 +98,7 @@ async function findsWhatOthersLeft(connection: Connection): Promise<void> {
   // The order of creation differs between members.
   for (const name of "fedcba") {
     await own.query(`CREATE DATABASE ${name}`, { deadlineMs: 20_000 });
-    await own.query(`CREATE TABLE ${name}.t (n INT) ENGINE=MyISAM`, { deadlineMs: 20_000 });
+    await own.query(`CREATE TABLE ${name}.t (n INT) ENGINE=MEMORY`, { deadlineMs: 20_000 });
   }
   const sorted = await readServerInventory(own, 20_000, 20_000);
   assert.deepEqual(sorted.otherEngines?.map(({ schema }) => schema), [..."abcde"]);
