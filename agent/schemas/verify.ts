@@ -155,10 +155,12 @@ export const summarySchema = v.object({
   uncompared: list(text),
 });
 
-/** The tables outside InnoDB are not yet compared after an unclean start. */
+/** The tables outside InnoDB are not yet compared after a start that may have been unclean. */
 export const tableCheckSchema = v.object({
   /** They are known to differ, so the server is never promoted. */
   differ: v.exactOptional(v.boolean()),
+  /** It has joined with its own data, which may be the only copy of some rows, and is not repaired. */
+  joined: v.exactOptional(v.boolean()),
   /** The repair has set replica_exec_mode, and the binary logs lack the changes that were skipped. */
   skipped: v.exactOptional(v.boolean()),
 });

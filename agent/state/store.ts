@@ -151,8 +151,8 @@ const memorySchema = v.object({
   rewoundUuid: v.exactOptional(v.nullable(v.string())),
   /** The last start of MySQL after which its tables outside InnoDB were sound, or recorded as suspect. */
   serverRun: v.exactOptional(v.object({ serverUuid: v.string(), startedAt: v.number() })),
-  /** What a rewind means for those tables, until the server has started. */
-  rewoundTables: v.exactOptional(v.nullable(tableCheckSchema)),
+  /** After a rewind or a join: the check that is due, until it is known whether there are such tables. */
+  uncheckedTables: v.exactOptional(v.nullable(tableCheckSchema)),
   /** The UUID of this server, while it waits for the first comparison of its rows. */
   awaitsComparison: v.exactOptional(v.nullable(v.string())),
   /** The last result of "xenon cluster verify". */

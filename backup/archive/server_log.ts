@@ -17,7 +17,7 @@ import { isLaterLog, LogFile } from "../../mysql/binary_log/log_file.ts";
 import { integerAt } from "../../mysql/binary_log/row_events.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { type GtidSet, parse } from "../../mysql/gtid.ts";
-import { commandUuidPrefix } from "../../mysql/replication/state.ts";
+import { commandUuid } from "../../mysql/replication/state.ts";
 import { type Query, text } from "../../mysql/sql/rows.ts";
 
 export interface LogPosition {
@@ -91,7 +91,7 @@ async function findEvent<T>(
 /** With a UUID, the server ID displaces no replica. The timeout limits how long a purge is held back. */
 async function prepareReader(connection: Connection): Promise<void> {
   await prepareDump(connection);
-  const uuid = commandUuidPrefix + crypto.randomUUID().slice(commandUuidPrefix.length);
+  const uuid = commandUuid(crypto.randomUUID());
   const names = ["slave", "replica"].map((name) => `@${name}_uuid = '${uuid}'`);
   await connection.query(`SET ${names}, SESSION net_write_timeout = 3600`, {
     deadlineMs: silenceMs,

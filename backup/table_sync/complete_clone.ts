@@ -2,15 +2,17 @@
  * Adds the rows that CLONE leaves out. A temporary server on the copy replicates from the donor while
  * it gets those tables, so the copy ends with a later GTID set, which all its tables match.
  */
+import { addAbortListener } from "node:events";
 import { stallTimer } from "../../lib/clock.ts";
+import { Periodic } from "../../lib/periodic.ts";
+import { after } from "../../lib/real_clock.ts";
 import { messageOf, plural } from "../../lib/text.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { loginMsMax } from "../../mysql/client/slow_logins.ts";
-import { has } from "../../mysql/capabilities.ts";
 import { type EngineTable, listFileTables, quoteTable } from "../../mysql/facts/engines.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
 import { CaFile } from "../../mysql/replication/source_tls.ts";
-import { commandUuidPrefix } from "../../mysql/replication/state.ts";
+import { commandUuid } from "../../mysql/replication/state.ts";
 import { changeSource, dialectOf } from "../../mysql/sql/dialect.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { integer, text } from "../../mysql/sql/rows.ts";
@@ -30,34 +32,34 @@ import type { WritableTarget } from "./target.ts";
 
 /** Beside a running server, as for a backup. */
 const sharedMemoryBytes = 256 * 2 ** 20;
+const progressEveryMs = 500;
 const reportEveryMs = 10_000;
 /** Timeout without a received or applied event. One transaction may take long. */
 const stalledMs = 3_600_000;
 const acknowledgedMs = 60_000;
 
-/** False if the donor has no such tables. The copy is then left as it is. */
+/** Returns the size of the whole copy. Null if the donor has no such tables, and the copy stays as it is. */
 export async function completeClone(
   clone: UnfinishedClone,
   control: CopyControl,
-): Promise<boolean> {
+): Promise<number | null> {
   const { request: { donor }, login } = clone;
   const { signal } = control;
-  await using source = new Source(() =>
-    Connection.connect({ ...login, connectMs: loginMsMax, programName: "xenon-job" })
+  let bytesDone = clone.bytes;
+  await using source = new Source(
+    () => Connection.connect({ ...login, connectMs: loginMsMax, programName: "xenon-job" }),
+    (bytes) => bytesDone += bytes,
   );
-  using aborted = new DisposableStack();
-  const onAbort = (end: () => void) => {
-    signal.addEventListener("abort", end);
-    aborted.defer(() => signal.removeEventListener("abort", end));
-  };
-  onAbort(() => source.close());
+  using _closesSource = addAbortListener(signal, () => source.close());
   try {
     const { length } = await listFileTables(await source.reader());
-    if (length === 0) return false;
+    if (length === 0) return null;
     control.report(`Copying ${plural(length, "table")} outside InnoDB`);
+    const run = () => control.progress({ bytesDone, bytesTotal: null });
+    using _progress = new Periodic({ clock: { after }, run, intervalMs: progressEveryMs }).start(0);
     await using server = await startOnCopy(clone, source, signal);
     await using connection = await server.connect();
-    onAbort(() => connection.destroy());
+    using _closesTarget = addAbortListener(signal, () => connection.destroy());
     const reader = await TableReader.open(connection);
     await preparePrimary(reader);
     const target = await replicate(clone, reader, source);
@@ -78,7 +80,7 @@ export async function completeClone(
   // MySQL does not sync the files of these engines.
   await syncDirectory(target, { deep: true });
   control.report("Verified: the copied tables outside InnoDB have the donor's rows");
-  return true;
+  return bytesDone;
 }
 
 async function startOnCopy(
@@ -88,11 +90,10 @@ async function startOnCopy(
 ) {
   const { target, workDirectory, owner, inPlace } = request;
   const donor = await source.reader();
-  const replica = has(donor.version, "variables with replica and source") ? "replica" : "slave";
   await realDirectories.give(target, owner);
   await loadKeys({ isolation, directory: target, owner });
   // The donor's agent does not take a server with this UUID for an external replica.
-  const uuid = commandUuidPrefix + crypto.randomUUID().slice(commandUuidPrefix.length);
+  const uuid = commandUuid(crypto.randomUUID());
   await realDirectories.write(`${target}/auto.cnf`, `[auto]\nserver-uuid=${uuid}\n`, owner);
   const ownMemory = inPlace ? Number(variables.get("innodb_buffer_pool_size")) : 0;
   return await startReplayServer({
@@ -107,7 +108,7 @@ async function startOnCopy(
       ...isolation.keyringOptions,
       ...fixedOptions(readFixed(await donor.query(fixedQuery)), variables),
       ...startOptions(settingsOfHost(variables)),
-      `--${replica}-exec-mode=IDEMPOTENT`,
+      `--${dialectOf(donor.version).variables.replicaExecMode}=IDEMPOTENT`,
       // Each skipped change would be logged with its row.
       "--log-error-verbosity=1",
       "--innodb-buffer-pool-load-at-startup=OFF",

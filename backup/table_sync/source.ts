@@ -31,14 +31,17 @@ const valueOverhead = 200;
 
 export class Source implements AsyncDisposable {
   readonly #connect: () => Promise<Connection>;
+  readonly #onRead: (bytes: number) => void;
   #reader: TableReader | null = null;
   #locker: TableReader | null = null;
   /** The table whose last locks were not granted, and how many. */
   #refused = { table: "", count: 0 };
   readonly #watchdog: Periodic;
 
-  constructor(connect: () => Promise<Connection>) {
+  /** `onRead` gets the size of each row that is copied. */
+  constructor(connect: () => Promise<Connection>, onRead: (bytes: number) => void = () => {}) {
     this.#connect = connect;
+    this.#onRead = onRead;
     // A query that waits for rows would never notice that the source's host has gone.
     let failures = 0;
     const run = async () => {
@@ -102,8 +105,11 @@ export class Source implements AsyncDisposable {
     const { connection } = await this.reader();
     const rows = connection.streamBytes(sql);
     let next = await rows.next();
-    const size = (row: RawRow) =>
-      row.reduce((bytes, value) => bytes + valueOverhead + (value?.length ?? 0), 0);
+    const size = (row: RawRow) => {
+      const bytes = row.reduce((sum, value) => sum + (value?.length ?? 0), 0);
+      this.#onRead(bytes);
+      return bytes + valueOverhead * row.length;
+    };
     const stream = new ReadableStream<RawRow>({
       async pull(controller) {
         for (; !next.done && controller.desiredSize! > 0; next = await rows.next()) {

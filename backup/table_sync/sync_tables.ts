@@ -77,8 +77,8 @@ export async function syncTables(sync: Sync): Promise<readonly string[]> {
   }
 }
 
-/** The name of a table that differs, or null. Changes nothing. */
-export async function findDifference(servers: Servers): Promise<string | null> {
+/** A table that differs, or null. Changes nothing. */
+export async function findDifference(servers: Servers): Promise<TableName | null> {
   for (const name of await listFileTables(await servers.source.reader())) {
     const differs = async () => {
       const table = await describe(servers, name);
@@ -91,7 +91,7 @@ export async function findDifference(servers: Servers): Promise<string | null> {
       }
       return false;
     };
-    if (await unlessChanged(differs())) return tableLabel(name);
+    if (await unlessChanged(differs())) return name;
   }
   return null;
 }
@@ -119,7 +119,8 @@ async function syncTable(sync: Sync, name: TableName, isEmpty: boolean): Promise
   let count = 0;
   for await (const next of rangesOf(sync, table)) {
     const { range } = next;
-    sync.progress(`${isEmpty ? "Copying" : "Comparing"} ${tableLabel(table)}, range ${++count}`);
+    count++;
+    sync.progress(`${isEmpty ? "Copying" : "Comparing"} ${tableLabel(table)}`);
     if (!isEmpty && await isEqual(sync, table, range)) continue;
     const empties = range.after === null && (isEmpty || range.through === null);
     next.length = await copyRange(sync, table, { range, empties });

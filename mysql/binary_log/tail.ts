@@ -46,9 +46,6 @@ export interface LogEnd {
 const inside: ReadonlySet<number> = new Set(
   [5, 9, 13, 14, 17, 18, 19, 23, 24, 25, 28, 29, 30, 31, 32, 39],
 );
-/** A table map names its schema after eight bytes. The system tables of MySQL 5.7 are not repaired. */
-const systemSchema = /^.{9}mysql\0/s;
-const bytes = new TextDecoder("latin1");
 const unfinished = "it is not complete";
 
 /** Each waiting commit holds a connection, so there cannot be more than this. */
@@ -87,25 +84,21 @@ export async function readTail(
 ): Promise<LogEnd> {
   const last: { -readonly [Key in keyof LoggedTransaction]: LoggedTransaction[Key] }[] = [];
   let eventsSinceGtid = 0;
-  let changesSystem = false;
   await file.scan(starts[Math.max(0, starts.length - transactions)] ?? file.size, (event) => {
     const { type, start } = event;
     const transaction = last.at(-1);
     if (isGtidEvent(type)) {
       last.push({ gtid: file.gtid(event), at: start, blocker: unfinished });
       eventsSinceGtid = 0;
-      changesSystem = false;
     } else if (transaction !== undefined && !closesLog(type)) {
       const body = file.body(event, bodyBytesMax);
       const query = type === eventType.query ? readQuery(body) : null;
       // The event's default database is the new one.
       if (query !== null && createsSchema.test(query.text)) transaction.schema = query.database;
       // An empty transaction, such as the agent commits, has only BEGIN before its COMMIT.
-      if (eventsSinceGtid++ > 1 && commit.test(query?.text ?? "")) transaction.keepsRows = true;
-      changesSystem ||= type === eventType.tableMap && systemSchema.test(bytes.decode(body));
-      transaction.blocker = transaction.keepsRows && changesSystem
-        ? "it changed a non-transactional system table"
-        : blockerAfter(transaction.blocker, type, body);
+      const changesRows = eventsSinceGtid++ > 1 && commit.test(query?.text ?? "");
+      if (changesRows || query !== null && isLastingTruncate(query)) transaction.keepsRows = true;
+      transaction.blocker = blockerAfter(transaction.blocker, type, body);
     }
   });
   return { last, closed };
@@ -143,9 +136,18 @@ const changesFile = new RegExp(
   "i",
 );
 
-function afterQuery({ text, undoable }: QueryEvent): string | null {
+/** `TRUNCATE TABLE t`, also after comments. */
+const truncates = new RegExp(`^${gap}TRUNCATE\\b`, "i");
+
+/** Outside InnoDB, it has removed the rows before its commit, and changes nothing else. */
+function isLastingTruncate({ text, undoable }: QueryEvent): boolean {
+  return !undoable && truncates.test(text);
+}
+
+function afterQuery(query: QueryEvent): string | null {
+  const { text, undoable } = query;
   if (changesFile.test(text)) return "it discards, imports or encrypts a tablespace";
-  if (undoable || commit.test(text)) return null;
+  if (undoable || commit.test(text) || isLastingTruncate(query)) return null;
   if (frame.test(text)) return unfinished;
   return /^XA /.test(text) ? "it ends an XA transaction" : "it is a non-transactional statement";
 }

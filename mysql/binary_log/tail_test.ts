@@ -64,6 +64,14 @@ Deno.test("cutOf() refuses atomic DDL that has already changed a tablespace's fi
   assert.equal(await outcome("ALTER TABLE imports TABLESPACE s"), `${uuid}:4 at 1`);
 });
 
+Deno.test("cutOf() asks for a repair after a TRUNCATE that crash recovery cannot undo", async () => {
+  for (const [ends, keepsRows] of [["firmDdl", true], ["ddl", undefined]] as const) {
+    const transactions = [{ ...logged(4, ends), ddl: ["/* job */ truncate t", ""] } as const];
+    const found = cutOf(await endOfLog(fakeBinaryLog({ transactions })), parse(`${uuid}:4`));
+    assert.equal(found.kind === "cut" && found.keepsRows, keepsRows);
+  }
+});
+
 Deno.test("cutOf() refuses a log that the server closed", async () => {
   const bytes = fakeBinaryLog({ transactions: [logged(4)], closed: true });
   assert.match(

@@ -1,9 +1,9 @@
 /** The changes to a running replica while its tables outside InnoDB are repaired. */
-import { has } from "../capabilities.ts";
 import { applierHasFailed, dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 import { statement } from "../plans/plan.ts";
 import { threadStatement } from "../plans/statements.ts";
 import { isApplierHeld } from "../replication/operator_holds.ts";
+import { dialectOf } from "../sql/dialect.ts";
 import { quoteString } from "../sql/quote.ts";
 import { flag, text } from "../sql/rows.ts";
 import type { Executor } from "./executor.ts";
@@ -69,8 +69,6 @@ export function setExecMode(
   { version }: Pick<ServerFacts, "version">,
   mode: "IDEMPOTENT" | "STRICT",
 ) {
-  const sql = has(version, "variables with replica and source")
-    ? `SET GLOBAL replica_exec_mode = '${mode}'`
-    : `SET GLOBAL slave_exec_mode = '${mode}'`;
+  const sql = `SET GLOBAL ${dialectOf(version).variables.replicaExecMode} = '${mode}'`;
   return statement(sql, `set the applier's mode to ${mode}`);
 }

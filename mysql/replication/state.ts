@@ -150,7 +150,12 @@ const readersQuery = "SELECT session.ID AS id, session.HOST AS host, session.USE
   "ORDER BY session.ID";
 
 /** Starts the UUID with which a command of xenon reads the binary log. No server generates it. */
-export const commandUuidPrefix = "78656e6f-6e00-0000-";
+const commandUuidPrefix = "78656e6f-6e00-0000-";
+
+/** Turns a random UUID into one of those. */
+export function commandUuid(random: string): string {
+  return commandUuidPrefix + random.slice(commandUuidPrefix.length);
+}
 
 function showReplicas(version: Version): string {
   return has(version, "SHOW REPLICAS") ? "SHOW REPLICAS" : "SHOW SLAVE HOSTS";

@@ -49,6 +49,8 @@ export const stops: ThreadsByKind = {
 };
 /** A thread that fails at every start is restarted several times a second; every nth is logged. */
 const startsPerLine = 240;
+/** The end of a pause is not logged, because a repair of tables has several a second. */
+const paused = "it was paused";
 const countersQuery = "SHOW GLOBAL STATUS WHERE Variable_name IN " +
   "('Com_kill', 'Com_slave_stop', 'Com_replica_stop')";
 
@@ -164,8 +166,9 @@ export class ReplicationThreads {
       this.#memory.log("warning", `An operator stopped ${thread}: the agent will not start it`);
     } else if (to === "running") {
       if (from === "operator") this.#memory.log("info", `An operator started ${thread} again`);
-    } else if (kind === "stop") this.#stoppedBy.set(name, "the agent had stopped it");
-    else if (kind === "counters") this.#stoppedBy.set(name, "a KILL statement had ended it");
+    } else if (kind === "stop") {
+      this.#stoppedBy.set(name, this.isApplierPaused ? paused : "the agent had stopped it");
+    } else if (kind === "counters") this.#stoppedBy.set(name, "a KILL statement had ended it");
     else if (kind === "exited" || from === "running" && before?.startedAt !== now.startedAt) {
       this.#stoppedBy.set(name, "the server was restarted");
     }
@@ -176,6 +179,7 @@ export class ReplicationThreads {
     const error = last === null ? 0 : errorOf(last, name);
     const stoppedBy = this.#stoppedBy.get(name);
     this.#stoppedBy.delete(name);
+    if (stoppedBy === paused) return;
     const started = `Started the replication ${threadLabels[name]}`;
     if (stoppedBy !== undefined || error === 0) {
       this.#failures.delete(name);

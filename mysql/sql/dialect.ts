@@ -109,6 +109,7 @@ export interface Dialect {
     readonly logReplicaUpdates: string;
     readonly skipReplicaStart: string | undefined;
     readonly replicaNetTimeout: string;
+    readonly replicaExecMode: string;
   };
   /** Whether performance_schema lists replication filters, even without a channel. */
   readonly hasFilterTables: boolean;
@@ -160,6 +161,7 @@ function buildDialect(
     variables: {
       logReplicaUpdates: newNames ? "log_replica_updates" : "log_slave_updates",
       skipReplicaStart: skipReplicaStart(version),
+      replicaExecMode: newNames ? "replica_exec_mode" : "slave_exec_mode",
       replicaNetTimeout: newNames ? "replica_net_timeout" : "slave_net_timeout",
     },
     hasFilterTables: has(version, "replication filter tables"),

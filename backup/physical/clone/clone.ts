@@ -58,12 +58,13 @@ export interface CloneOptions {
   readonly variables: () => Promise<ServerVariables>;
   /** This member, if it can be the donor. */
   readonly local?: LocalServer;
-  /** Adds the rows of tables outside InnoDB. False if there are none. */
-  readonly complete: (clone: UnfinishedClone, control: CopyControl) => Promise<boolean>;
+  /** Adds the rows of tables outside InnoDB. Returns the new size; null if there are none. */
+  readonly complete: (clone: UnfinishedClone, control: CopyControl) => Promise<number | null>;
 }
 
 export interface UnfinishedClone {
   readonly request: CopyRequest;
+  readonly bytes: number;
   readonly mysqld: string;
   /** Of this host's server. */
   readonly variables: ServerVariables;
@@ -116,10 +117,10 @@ export function createClone(options: CloneOptions): CopyMethod {
       const used = isolation ?? await isolateServer(variables, { ...request, sharesKeys: false });
       const login = await loginTo(options, await routed(request));
       const clone = { request, mysqld: options.mysqld, variables, isolation: used, login };
-      const hasFileTables = await options.complete(clone, control);
+      const bytes = await options.complete({ ...clone, bytes: copied.bytes }, control);
       // Not earlier: a running server would overwrite the new key with the keys in its memory.
       await used.storeKeys();
-      return { ...copied, hasFileTables };
+      return bytes === null ? copied : { ...copied, bytes, hasFileTables: true };
     },
     abandon: async ({ workDirectory, target, inPlace }) => {
       await early.end();

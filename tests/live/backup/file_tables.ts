@@ -30,7 +30,6 @@ export const createFileTables = [
   "INSERT INTO lines_csv VALUES (0, 'a,\"b\"')",
 ];
 
-/** The TRUNCATE is only for the first writers, because an unacknowledged one cannot be rewound. */
 const changes = [
   (n: number) =>
     `UPDATE big SET body = 'text${n}', code = ${10_000 + n} WHERE id = ${n * 37 % 1e4}`,
@@ -41,8 +40,7 @@ const changes = [
   (n: number) => `DELETE FROM \`no key\` WHERE n = ${n % 7} LIMIT 1`,
   (n: number) => `INSERT INTO archived (note) VALUES ('${n}')`,
   (n: number) => `INSERT INTO lines_csv VALUES (${n}, 'x')`,
-  (n: number) =>
-    n % 50 === 0 && n < 200_000 ? "TRUNCATE cache" : `INSERT INTO cache VALUES ('${n}')`,
+  (n: number) => n % 50 === 0 ? "TRUNCATE cache" : `INSERT INTO cache VALUES ('${n}')`,
 ];
 
 /** Writes until it is disposed of, and fails then if a statement has. */

@@ -76,9 +76,30 @@ Deno.test("tables outside InnoDB are repaired after an unclean start", async (te
       await using _first = await writeFileTables(next, 800_000);
       await using _second = await writeFileTables(next, 1_000_000);
       // deno-lint-ignore xenon/no-prose-pattern -- the status is the same before and after the check
-      await primary.waitForLog(/are checked after the unclean start/);
+      await primary.waitForLog(/tables outside InnoDB are checked/);
     }
     await assertSameTables(cluster, next);
+    await next.xenonOk("cluster", "switchover", "--to", primary.id);
+  });
+
+  await test.step("a primary that has lost rows is advised to switch over", async () => {
+    await primary.xenonOk("cluster", "pause");
+    const synced = await readTableFiles(primary);
+    await primary.sql("INSERT INTO old.counted (n) VALUES (66)");
+    await assertSameData(cluster.nodes);
+    await primary.kill();
+    writeTableFiles(primary, synced);
+    await primary.startAgent();
+    await primary.xenonOk("mysql", "start");
+    const advice = await waitFor(async () =>
+      /"xenon (cluster switchover --to \S+)"/.exec(await suspicionOf(primary))?.[1]
+    );
+    await primary.xenonOk("cluster", "resume");
+    await primary.xenonOk(...advice.split(" "));
+    await untilChecked(primary);
+    const next = await cluster.waitForPrimary();
+    await assertSameTables(cluster, next);
+    assert.equal((await primary.sql("SELECT n FROM old.counted WHERE n = 66")).length, 1);
     await next.xenonOk("cluster", "switchover", "--to", primary.id);
   });
 
@@ -92,9 +113,11 @@ Deno.test("tables outside InnoDB are repaired after an unclean start", async (te
     }
     await cluster.startAgents();
     const elected = await cluster.waitForPrimary();
-    await elected.waitForStatus(({ troubles }) =>
-      JSON.stringify(troubles).includes("errant accept")
-    );
+    await waitFor(async () => (await suspicionOf(elected)).includes("errant accept"));
+    const counts = await suspicionOf(elected);
+    const rowsOn = ({ id }: ClusterNode) =>
+      Number(RegExp(`(\\d+) rows? on ${id}`).exec(counts)?.[1]);
+    assert.equal(rowsOn(replica), rowsOn(primary) + 1, counts);
     const kept = "SELECT n FROM old.counted WHERE n = 77";
     assert.equal((await replica.sql(kept)).length, 1);
     if (elected !== replica) await elected.xenonOk("cluster", "switchover", "--to", replica.id);
@@ -104,6 +127,35 @@ Deno.test("tables outside InnoDB are repaired after an unclean start", async (te
     assert.equal((await primary.sql(kept)).length, 1);
   });
 });
+
+Deno.test("a server that joins with other rows outside InnoDB is suspect, and keeps them", async () => {
+  await using cluster = await startCluster({ size: 2 });
+  const primary = await cluster.waitHealthy();
+  await primary.sql(
+    "CREATE DATABASE old",
+    "CREATE TABLE old.t (n INT) ENGINE=MyISAM",
+    "INSERT INTO old.t VALUES (1)",
+  );
+  const { replica } = await cluster.roles();
+  await assertSameData(cluster.nodes);
+  const synced = await readTableFiles(replica);
+  await primary.sql("UPDATE old.t SET n = 2");
+  await assertSameData(cluster.nodes);
+  await primary.xenonOk("cluster", "remove", replica.id, "--force");
+  await replica.kill();
+  writeTableFiles(replica, synced);
+  Deno.removeSync(`${replica.stateDirectory}/state.json`);
+  await replica.startAgent();
+  await replica.xenonOk("mysql", "start");
+  await primary.xenonOk("cluster", "add", replica.id);
+  await replica.waitForStatus(({ suspect }) => suspect?.differs);
+  assert.deepEqual(await replica.sql("SELECT n FROM old.t"), [{ n: 1 }]);
+});
+
+async function suspicionOf(node: ClusterNode): Promise<string> {
+  const found = (await node.status())?.troubles.find(({ name }) => name === "data_suspect");
+  return JSON.stringify(found ?? null).replaceAll('\\"', '"');
+}
 
 function untilChecked(node: ClusterNode) {
   return node.waitForStatus(({ mysql, suspect }) => mysql.state === "ALIVE" && suspect === null);

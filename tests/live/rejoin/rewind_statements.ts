@@ -100,7 +100,6 @@ export const refused: readonly Case[] = [
   [`CREATE TABLE t ${columns} ENGINE = MyISAM`],
   [...myisam, "ALTER TABLE t ADD d INT"],
   [...myisam, "RENAME TABLE t TO u"],
-  [...myisam, "TRUNCATE TABLE t"],
   [...myisam, "DROP TABLE t"],
   [...myisam, "DROP DATABASE $"],
   [...myisam, "ALTER TABLE t ENGINE = InnoDB"],

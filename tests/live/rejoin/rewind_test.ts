@@ -92,17 +92,25 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
   await test.step("commits confirmed by a shutdown are not rewound, even if my.cnf suppresses warnings", () =>
     quietShutdown(cluster));
 
-  await test.step("a MyISAM table keeps the rewound row, and is repaired", async () => {
+  await test.step("a MyISAM table keeps a rewound row or TRUNCATE, and is repaired", async () => {
     const former = await cluster.waitHealthy();
-    await former.sql("CREATE TABLE shop.old (a INT) ENGINE = MyISAM", "INSERT shop.old VALUES (7)");
+    for (const table of ["shop.old", "shop.older"]) {
+      await former.sql(
+        `CREATE TABLE ${table} (a INT) ENGINE = MyISAM`,
+        `INSERT ${table} VALUES (7)`,
+      );
+    }
     {
-      await using _sessions = await waitingCommits(former, ["INSERT INTO shop.old VALUES (1)"]);
+      await using _sessions = await waitingCommits(former, [
+        "INSERT INTO shop.old VALUES (1)",
+        "TRUNCATE shop.older",
+      ]);
       await former.signalServer("SIGKILL");
-      await former.waitForLog(/Repaired shop\.old/);
+      await former.waitForLog(/Repaired shop\.old, shop\.older/);
     }
     await followsAgain(cluster, former);
     await sameEverywhere(cluster);
-    await (await cluster.waitHealthy()).sql("DROP TABLE shop.old");
+    await (await cluster.waitHealthy()).sql("DROP TABLE shop.old, shop.older");
   });
 
   await test.step("nothing is changed if an engine cannot undo the transaction", async () => {

@@ -116,7 +116,10 @@ export class Reconciler {
     // Outside a cluster, only a throttle that an earlier agent process left behind is removed.
     if (this.#running || !managed && facts.commitDelayMicros === 0) return;
     this.#running = true;
-    this.#round(view, facts).then((reason) => this.#logBlocker(reason ?? ""), (error) => {
+    this.#round(view, facts).then((reason) => {
+      // A repair of tables pauses the applier and occupies the queue several times a second.
+      if (!facts.operator?.paused) this.#logBlocker(reason ?? "");
+    }, (error) => {
       if (databaseCauseOf(error)?.errno === cannotOpenLibrary) {
         this.#libraryMissing = { run: runOf(view), at: this.#options.clock.now() };
       }

@@ -398,10 +398,10 @@ export class Rewind {
     // Readers outside the cluster may have received the rewound transactions.
     const readers = (store.current.memory.readers ?? []).map(readerName);
     await recordDiscarded(store, extra);
-    const { suspicion, awaitsComparison, rewoundTables } = store.current.memory;
+    const { suspicion, awaitsComparison, uncheckedTables } = store.current.memory;
     await store.remember({
       ...(suspicion || awaitsComparison) && { rewoundUuid: known.durable.origin },
-      rewoundTables: { ...rewoundTables, ...cut.keepsRows && { differ: true } },
+      uncheckedTables: { ...uncheckedTables, ...cut.keepsRows && { differ: true } },
     });
     const directory = await dead.cut(cut, readers);
     const gtids = formatLine(cut.gtids);

@@ -208,7 +208,7 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
   state = stateOf({ leader: { term: 4, writable: true } });
   assert.equal(await rewind.startBlocker(false), null);
   assert.deepEqual(cuts, [`${own}:7-8`]);
-  assert.deepEqual(remembered, [{ rewoundTables: {} }]);
+  assert.deepEqual(remembered, [{ uncheckedTables: {} }]);
   assert.deepEqual(events, [{
     kind: "rewound",
     at: 1_000,

@@ -1,4 +1,5 @@
 /** Repairs this replica's tables outside InnoDB from the primary, while it keeps replicating. */
+import { addAbortListener } from "node:events";
 import { Source } from "../../../../backup/table_sync/source.ts";
 import { findDifference, syncTables } from "../../../../backup/table_sync/sync_tables.ts";
 import {
@@ -7,6 +8,7 @@ import {
   type WritableTarget,
 } from "../../../../backup/table_sync/target.ts";
 import { preparePrimary, prepareSource } from "../../../../backup/table_import/session.ts";
+import { plural } from "../../../../lib/text.ts";
 import { Connection } from "../../../../mysql/client/client.ts";
 import { DatabaseError } from "../../../../mysql/client/client_error.ts";
 import { keepOutOfDigests } from "../../../../mysql/client/session_settings.ts";
@@ -16,12 +18,13 @@ import {
   type EngineTable,
   listFileTables,
   quoteTable,
+  type TableName,
 } from "../../../../mysql/facts/engines.ts";
 import type { TableRepair } from "../../../../mysql/operations/table_repair.ts";
 import { setLogBin } from "../../../../mysql/sql/binary_logging.ts";
 import { dialectOf } from "../../../../mysql/sql/dialect.ts";
 import { quoteString } from "../../../../mysql/sql/quote.ts";
-import { text } from "../../../../mysql/sql/rows.ts";
+import { integer, text } from "../../../../mysql/sql/rows.ts";
 import { storesRows, tableLabel } from "../../../../mysql/verify/table.ts";
 import { isTableChanged, TableReader } from "../../../../mysql/verify/table_reader.ts";
 import type { TableCheck } from "../../../schemas/verify.ts";
@@ -31,7 +34,9 @@ export interface Repair {
   readonly context: AgentContext;
   readonly server: TableRepair;
   readonly pauseApplier: () => Promise<AsyncDisposable>;
-  /** Logs in to the other member. */
+  /** The ID of the member that this one is compared with. */
+  readonly other: string;
+  /** Logs in to that member. */
   readonly connect: () => Promise<Connection>;
   /** Stores the state before the change that it describes. */
   readonly record: (state: TableCheck) => Promise<void>;
@@ -39,8 +44,11 @@ export interface Repair {
   readonly signal: AbortSignal;
 }
 
+/** A table that differs, or null. "unreadable" if one is damaged, or has stopped the applier. */
+export type Difference = TableName | "unreadable" | null;
+
 interface Session {
-  readonly source: Source;
+  readonly source?: Source;
   isWriting?: boolean;
 }
 
@@ -75,39 +83,58 @@ export async function repairTables(repair: Repair): Promise<readonly string[]> {
   return await syncTables({ ...repair, source, target: replica, list, isEmpty: false });
 }
 
-/** The name of a table that differs between this server and the other one, or null. */
+/** Compares this server with the other one. Changes nothing. */
 export async function compareTables(
   repair: Repair,
   primary: "this" | "other",
-): Promise<string | null> {
+): Promise<Difference> {
   await using resources = new AsyncDisposableStack();
   const local = () => connectLocally(repair.context);
   const source = resources.use(new Source(primary === "this" ? local : repair.connect));
-  const replica = primary === "this" ? repair.connect : local;
-  const reader = await openReader(replica, repair, resources, { source });
+  const reader = await openReader(primary === "this" ? repair.connect : local, repair, resources, {
+    source,
+  });
   const catchUp = async (gtids: string, waitMs: number) => {
     if (await reader.hasExecuted(gtids, waitMs)) return true;
     if (await applierFailure(reader) === null) return false;
     throw new ApplierStopped();
   };
-  try {
-    const own = primary === "this" ? await source.reader() : reader;
-    const write: Write = primary === "this"
-      ? (work) => work()
-      : (work) => repair.server.write(work, () => own.connection.destroy());
-    const tables: EngineTable[] = [];
-    for (const table of await listFileTables(own)) {
-      // The check blocks the writes of a primary.
-      if (primary === "other" || await isSmall(own, table)) tables.push(table);
-    }
-    const [damaged] = await findDamaged(repair, { reader: own, tables }, write);
-    if (damaged !== undefined) return tableLabel(damaged);
-    return await findDifference({ ...repair, source, target: { reader, catchUp } });
-  } catch (error) {
-    const isUnreadable = error instanceof DatabaseError && unreadableErrors.includes(error.errno);
-    if (error instanceof ApplierStopped || isUnreadable) return "a table";
-    throw error;
+  return await findDifference({ ...repair, source, target: { reader, catchUp } }).catch(unreadable);
+}
+
+/** Checks the files of this server's tables. That blocks writes, so a primary checks only small ones. */
+export async function findDamage(repair: Repair, role: "primary" | "replica"): Promise<Difference> {
+  await using resources = new AsyncDisposableStack();
+  const reader = await openReader(() => connectLocally(repair.context), repair, resources, {});
+  const write: Write = role === "primary"
+    ? (work) => work()
+    : (work) => repair.server.write(work, () => reader.connection.destroy());
+  const tables: EngineTable[] = [];
+  for (const table of await listFileTables(reader)) {
+    if (role === "replica" || await isSmall(reader, table)) tables.push(table);
   }
+  return await findDamaged(repair, { reader, tables }, write)
+    .then(([first = null]) => first, unreadable);
+}
+
+function unreadable(error: unknown): "unreadable" {
+  const isDamaged = error instanceof DatabaseError && unreadableErrors.includes(error.errno);
+  if (isDamaged || error instanceof ApplierStopped) return "unreadable";
+  throw error;
+}
+
+/** "6 rows on a:8801, 7 rows on b:8801", for this server and the others. */
+export async function countRows(table: TableName, repairs: readonly Repair[]): Promise<string> {
+  const { context } = repairs[0]!;
+  const own = { other: context.self, connect: () => connectLocally(context) };
+  const counts = [own, ...repairs].map(async ({ other, connect }) => {
+    await using connection = await connect();
+    const sql = `SELECT COUNT(*) AS count FROM ${quoteTable(table)}`;
+    const rows = await connection.query(sql, { deadlineMs: dictionaryScanMs })
+      .then(([row = {}]) => plural(integer(row, "count"), "row"), unreadable);
+    return `${rows} on ${other}`;
+  });
+  return (await Promise.all(counts)).join(", ");
 }
 
 function connectLocally({ endpoint }: AgentContext): Promise<Connection> {
@@ -123,11 +150,10 @@ async function openReader(
   const connection = resources.use(await connect());
   const close = () => {
     if (!session.isWriting) connection.destroy();
-    session.source.close();
+    session.source?.close();
   };
   signal.throwIfAborted();
-  signal.addEventListener("abort", close);
-  resources.defer(() => signal.removeEventListener("abort", close));
+  resources.use(addAbortListener(signal, close));
   const reader = await TableReader.open(connection);
   await prepareSource(reader);
   await keepOutOfDigests((sql) => reader.query(sql));
@@ -202,13 +228,13 @@ async function applierFailure(reader: TableReader): Promise<string | null> {
 class RepairedReplica implements WritableTarget {
   readonly reader: TableReader;
   readonly #repair: Repair;
-  readonly #session: Session;
+  readonly #session: Required<Session>;
   #tables: readonly EngineTable[] = [];
   #lockFailures = 0;
   /** How often the applier has stopped on each table. */
   readonly #failures = new Map<string, number>();
 
-  constructor(repair: Repair, reader: TableReader, session: Session) {
+  constructor(repair: Repair, reader: TableReader, session: Required<Session>) {
     this.reader = reader;
     this.#repair = repair;
     this.#session = session;

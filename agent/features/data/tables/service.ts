@@ -3,7 +3,7 @@
  * the GTIDs. After a start that may have been unclean, a member with such tables is suspect until they
  * equal those of a member that is not.
  */
-import { waitUnless } from "../../../../lib/clock.ts";
+import { wait, waitUnless } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { abbreviateNames } from "../../../../backup/physical/copy_losses.ts";
 import { Connection } from "../../../../mysql/client/client.ts";
@@ -12,6 +12,7 @@ import { listFileTables } from "../../../../mysql/facts/engines.ts";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { delaySecondsOf, isApplierHeld } from "../../../../mysql/replication/operator_holds.ts";
 import { serversOf } from "../../../../raft/model/quorum.ts";
+import { tableLabel } from "../../../../mysql/verify/table.ts";
 import { isLeading } from "../../../../raft/model/state.ts";
 import { parseEndpoint } from "../../../config/endpoint.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
@@ -22,7 +23,7 @@ import { copyAccount } from "../copies/clone_donor.ts";
 import { createCopyCalls } from "../copies/copy_calls.ts";
 import type { SuspicionTracker } from "../verify/suspicion.ts";
 import { unloggedOf } from "../verify/unlogged_record.ts";
-import type { Repair } from "./repair.ts";
+import type { Difference, Repair } from "./repair.ts";
 
 export interface TableCheckOptions {
   readonly context: Context;
@@ -40,6 +41,8 @@ export class TableChecks {
   readonly #options: TableCheckOptions;
   #deciding = false;
   #running: { readonly key: string; readonly abort: AbortController } | null = null;
+  /** The result of checking the files of a primary, in this run of its server. */
+  #damage: { readonly table: Difference } | null = null;
   #retry = { key: "", at: 0, ms: retryMs.min };
 
   constructor(options: TableCheckOptions) {
@@ -74,7 +77,7 @@ export class TableChecks {
   observe(facts: ServerFacts | null): void {
     const { context: { clock }, suspicion } = this.#options;
     if (facts === null || this.#deciding) return;
-    if (this.#hasStarted(facts)) return void this.#decide(facts);
+    if (this.#needsDecision(facts)) return void this.#decide(facts);
     const key = suspicion.current?.tables ? this.#situation(facts) : null;
     if (this.#running !== null) return void (this.#running.key === key || this.stop());
     if (key === null || this.#retry.key === key && clock.now() < this.#retry.at) return;
@@ -92,31 +95,36 @@ export class TableChecks {
     });
   }
 
-  #hasStarted({ serverUuid, startedAt = 0 }: ServerFacts): boolean {
-    const { serverRun } = this.#options.context.store.current.memory;
-    return serverRun?.serverUuid !== serverUuid || serverRun.startedAt !== startedAt;
+  #needsDecision({ serverUuid, startedAt = 0 }: ServerFacts): boolean {
+    const { serverRun, uncheckedTables } = this.#options.context.store.current.memory;
+    return Boolean(uncheckedTables) || serverRun?.serverUuid !== serverUuid ||
+      serverRun.startedAt !== startedAt;
   }
 
   async #decide({ serverUuid, startedAt = 0, version }: ServerFacts): Promise<void> {
     const { context, suspicion, stoppedCleanly } = this.#options;
-    const { serverRun, rewoundTables } = context.store.current.memory;
+    const { serverRun, uncheckedTables } = context.store.current.memory;
     // Without a rewind, a new UUID means new data.
-    const mayBeUnclean = rewoundTables ??
+    const mayBeUnclean = uncheckedTables ??
       (serverRun?.serverUuid === serverUuid && !stoppedCleanly());
     this.#deciding = Boolean(mayBeUnclean);
+    this.#damage = null;
     this.stop();
     try {
       if (mayBeUnclean && (await listFileTables({ version, query: context.query })).length > 0) {
-        await suspicion.recordTables(serverUuid, rewoundTables ?? {});
+        await suspicion.recordTables(serverUuid, uncheckedTables ?? {});
       }
-      await context.store.remember({ serverRun: { serverUuid, startedAt }, rewoundTables: null });
+      // A join may have asked for a check meanwhile.
+      const isCurrent = context.store.current.memory.uncheckedTables === uncheckedTables;
+      const done = isCurrent && { uncheckedTables: null };
+      await context.store.remember({ serverRun: { serverUuid, startedAt }, ...done });
     } catch (error) {
       context.log.write(
         "warning",
         `Cannot list the tables outside InnoDB: ${messageOf(error)}`,
         {},
       );
-      await new Promise<void>((resolve) => context.clock.after(retryMs.min, resolve));
+      await wait(context.clock, retryMs.min);
     }
     if (this.#deciding) context.pollNow();
     this.#deciding = false;
@@ -147,6 +155,7 @@ export class TableChecks {
       ...this.#options.replica,
       context,
       signal,
+      other: other.id,
       connect: await loginTo(context, other, signal),
       record: (more) => suspicion.recordTables(facts.serverUuid, more),
       progress: (text) => suspicion.explainTables({ text }),
@@ -170,12 +179,18 @@ export class TableChecks {
     const absent = (membership === null ? [] : serversOf(membership))
       .find((id) => id !== self && !replicas.some((replica) => replica.id === id));
     if (sound === undefined && absent !== undefined) throw new Error(`${absent} is not connected`);
-    const { compareTables } = await import("./repair.ts");
-    for (const other of sound ? [sound] : replicas) {
-      const table = await compareTables(await repairWith(other), "this");
+    const { compareTables, countRows, findDamage } = await import("./repair.ts");
+    const repairs = await Promise.all((sound ? [sound] : replicas).map(repairWith));
+    const difference = { sound: sound?.id ?? null };
+    for (const repair of repairs) {
+      // The check locks the tables, so it is not repeated.
+      this.#damage ??= { table: await findDamage(repair, "primary") };
+      const table = this.#damage.table ?? await compareTables(repair, "this");
       if (table === null) continue;
-      const text = `${table} differs from that of ${other.id}`;
-      suspicion.explainTables({ text, differsFrom: { id: other.id, isSound: other === sound } });
+      const text = table === "unreadable"
+        ? "a table cannot be read, or has stopped the applier of a replica"
+        : `${tableLabel(table)} differs: ${await countRows(table, repairs)}`;
+      suspicion.explainTables({ text, difference });
       return false;
     }
     return true;
@@ -191,13 +206,16 @@ export class TableChecks {
     if (primary === undefined) throw new Error("there is no primary");
     // This server may have the rows that the primary has lost.
     if (primary.suspect?.tables) throw new Error("those of the primary are not checked either");
-    const { compareTables, repairTables } = await import("./repair.ts");
+    const { compareTables, findDamage, repairTables } = await import("./repair.ts");
     const repair = await repairWith(primary);
-    const mayHaveOwnRows = unloggedOf(context) !== null || facts.filters.length > 0 ||
-      context.store.current.memory.errant !== "" || suspicion.current?.extraRows === true ||
-      primary.suspect?.differs === true;
-    if (mayHaveOwnRows) {
-      if (await compareTables(repair, "other") !== null) await suspicion.recordDifference();
+    const { tables, extraRows } = suspicion.current ?? {};
+    const mayHaveOwnRows = tables?.joined || extraRows || unloggedOf(context) !== null ||
+      facts.filters.length > 0 || context.store.current.memory.errant !== "";
+    if (mayHaveOwnRows || primary.suspect !== null) {
+      const table = await findDamage(repair, "replica") ?? await compareTables(repair, "other");
+      if (table === null) return true;
+      if (!mayHaveOwnRows) throw new Error("they differ, but the primary is suspect too");
+      await suspicion.recordDifference();
       return true;
     }
     const repaired = await repairTables(repair);
@@ -214,13 +232,15 @@ export class TableChecks {
     if (suspicion.current?.tables?.skipped) {
       await server.stopSkipping();
       await server.purgeBinaryLogs(facts);
+      // The applier would have skipped a missing row of an InnoDB table too.
+      await context.store.remember({ awaitsComparison: facts.serverUuid });
       // A poll that still shows the setting would take it for an operator's.
       while (context.facts()?.skipSettings.some(isExecMode) !== false) {
         await waitUnless(signal, context.clock, loginPollMs);
       }
     }
     await suspicion.clearTables();
-    context.log.write("info", "The tables outside InnoDB are checked after the unclean start", {});
+    context.log.write("info", "The tables outside InnoDB are checked", {});
     context.pollNow();
   }
 }

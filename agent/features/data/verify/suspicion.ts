@@ -31,8 +31,8 @@ export type SuspicionOptions = Pick<
 /** What the check of the tables outside InnoDB is doing, or why it cannot end. */
 export interface TableProgress {
   readonly text: string;
-  /** On a primary. `isSound`: that replica has had no unclean start. */
-  readonly differsFrom?: { readonly id: string; readonly isSound: boolean };
+  /** On a primary whose tables differ. `sound` is a replica that has had no unclean start. */
+  readonly difference?: { readonly sound: string | null };
 }
 
 const skippedByHand = "a skipped transaction";
@@ -100,7 +100,9 @@ export class SuspicionTracker {
   async expectComparison(serverUuid: string, startedEmpty: boolean): Promise<void> {
     this.#serverUuid = serverUuid;
     if (startedEmpty) await this.#change(serverUuid, { startedEmpty });
-    await this.#options.store.remember({ awaitsComparison: serverUuid });
+    // A verification cannot compare a table outside InnoDB that is in use.
+    const tables = !startedEmpty && { uncheckedTables: { joined: true } };
+    await this.#options.store.remember({ awaitsComparison: serverUuid, ...tables });
   }
 
   /** An operator lets it become the primary as it is. It stays suspect. */
@@ -130,8 +132,8 @@ export class SuspicionTracker {
 
   explainTables(progress: TableProgress): void {
     // A difference stays visible while the comparison is repeated.
-    const { differsFrom } = this.#tableProgress ?? {};
-    const keeps = differsFrom && !progress.differsFrom && this.#options.node()?.isPrimary();
+    const { difference } = this.#tableProgress ?? {};
+    const keeps = difference && !progress.difference && this.#options.node()?.isPrimary();
     if (!keeps) this.#tableProgress = progress;
   }
 
@@ -248,21 +250,22 @@ function tableFinding(
   { self, node }: SuspicionOptions,
 ): Finding {
   const name = "data_suspect";
-  const { text, differsFrom } = progress ?? {};
-  if (differsFrom !== undefined) {
+  const { text, difference } = progress ?? {};
+  if (difference !== undefined) {
     const message = `after an unclean start of this primary, ${text}`;
-    if (differsFrom.isSound) {
-      const command = commands.switchoverTo(differsFrom.id);
+    if (difference.sound !== null) {
+      const command = commands.switchoverTo(difference.sound);
       return { name, message, command, fix: `run "${command.line}"; this server is then repaired` };
     }
-    const fix = `${differsFrom.id} has had one too: switch over to the member that has the rows, ` +
-      `or keep ${self}, and run "xenon errant accept PRIMARY --force"; the others are then repaired`;
+    const fix = "the replicas have had one too: make the member with the most recent rows the " +
+      'primary, and run "xenon errant accept PRIMARY --force", which overwrites the others';
     return { name, message, fix };
   }
   const effect = lacksRows(suspicion) ? "not promoted" : "promoted last";
+  const cause = suspicion.tables?.joined ? "its join" : "an unclean start";
   const work = suspicion.tables?.differ ? "repaired" : "compared";
   const message = `this server is suspect and is ${effect}, until its tables outside InnoDB are ` +
-    `${work} after an unclean start${text === undefined ? "" : ` (${text})`}`;
+    `${work} after ${cause}${text === undefined ? "" : ` (${text})`}`;
   const fix = node()?.isPrimary()
     ? `wait, and start the other servers; only if one is lost, run "xenon errant accept ${self} --force"`
     : "wait; that needs a primary, and an applier without hold or delay";
