@@ -57,6 +57,11 @@ const spans = {
   "commit times in the binary log": { from: "8.0.1", source: notes("8.0.1") },
   "utf8mb4_0900_ai_ci": { from: "8.0.1", source: notes("8.0.1") },
   "the mode NO_AUTO_CREATE_USER": { from: first, until: "8.0.11", source: notes("8.0.11") },
+  "the password of a skipped CREATE USER in the binary log": {
+    from: "8.0.11",
+    until: "8.4.0",
+    source: "seen on 8.0.33, and not on 8.4.2",
+  },
   "tags in GTIDs": { from: "8.3.0", source: notes("8.3.0") },
 
   // Variables and options.

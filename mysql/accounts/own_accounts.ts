@@ -1,6 +1,8 @@
 /** Creates the accounts that xenon logs in with: those of agents, replicas, clones and restores. */
+import { has } from "../capabilities.ts";
 import { type Statement, statement } from "../plans/plan.ts";
 import { quoteAccount, quoteString } from "../sql/quote.ts";
+import type { Version } from "../version.ts";
 import { exemptFromPolicy } from "./passwords.ts";
 
 export interface Grant {
@@ -21,18 +23,23 @@ export interface OwnAccounts {
   readonly grants: readonly Grant[];
   /** By default an existing account keeps its requirement. */
   readonly tls?: "NONE" | "SSL";
+  /** Needed if the statements are logged, and the accounts may exist. */
+  readonly version?: Version;
   /** Names the accounts in messages, as in "the clone account". */
   readonly what: string;
 }
 
 export type CreationOptions = Partial<Pick<Statement, "deadline" | "connection" | "mayFail">>;
 
+/** A well-formed hash that no password has. */
+const noPassword = `WITH 'caching_sha2_password' AS '$A$005$${"x".repeat(63)}'`;
+
 /**
  * Creates the accounts, or brings existing ones to the same state, so the statements can be repeated.
  * A new account is unlocked last, so that nothing logs in before it has its privileges.
  */
 export function createOwnAccounts(
-  { users, host, credentials, grants, tls, what }: OwnAccounts,
+  { users, host, credentials, grants, tls, version, what }: OwnAccounts,
   options: CreationOptions = {},
 ): readonly Statement[] {
   if (users.length === 0) return [];
@@ -41,12 +48,19 @@ export function createOwnAccounts(
     ? `BY ${quoteString(credentials.password)}`
     : `AS ${credentials.stored}`;
   const plugin = credentials.plugin === undefined ? "" : `WITH ${quoteString(credentials.plugin)} `;
-  const identified = names.map((name) => `${name} IDENTIFIED ${plugin}${method}`).join(", ");
   const requirement = tls === undefined ? "" : ` REQUIRE ${tls}`;
-  const definition = `${identified}${requirement} ${exemptFromPolicy}`;
+  const define = (identified: string) => {
+    const accounts = names.map((name) => `${name} IDENTIFIED ${identified}`).join(", ");
+    return `${accounts}${requirement} ${exemptFromPolicy}`;
+  };
+  const definition = define(plugin + method);
+  // It would be logged in clear text in place of the hash, and stop a replica that lacks the account.
+  const omitsPassword = version !== undefined &&
+    has(version, "the password of a skipped CREATE USER in the binary log");
+  const initial = omitsPassword ? define(noPassword) : definition;
   const hidden = { ...options, secret: true };
   return [
-    statement(`CREATE USER IF NOT EXISTS ${definition} ACCOUNT LOCK`, `create ${what}`, hidden),
+    statement(`CREATE USER IF NOT EXISTS ${initial} ACCOUNT LOCK`, `create ${what}`, hidden),
     ...grants.map(({ privileges, grantOption }) => {
       const option = grantOption ? " WITH GRANT OPTION" : "";
       const sql = `GRANT ${privileges} TO ${names.join(", ")}${option}`;

@@ -21,6 +21,7 @@ import {
   spreadPassword,
   usableRow,
 } from "./replication_account.ts";
+import type { Version } from "../version.ts";
 import type { CreationOptions } from "./own_accounts.ts";
 import type { Damage } from "./replica_guard.ts";
 import { disableBinaryLog } from "../plans/statements.ts";
@@ -231,7 +232,8 @@ export class ReplicaAccounts {
     const deadlineMs = this.#parts.statementMs();
     const rows = accountRows(await work.query(accountsQuery(users), { deadlineMs }));
     const due = users.filter((user) => !isUsable(rows, user) || !this.#replicated.has(user));
-    await runner.run(createAccounts(due, this.#parts.replication.password, { deadline: "thread" }));
+    const { password } = this.#parts.replication;
+    await runner.run(createAccounts(due, password, facts.version, { deadline: "thread" }));
     this.gave(facts.serverUuid, users);
     for (const user of users) this.#replicated.add(user);
   }
@@ -249,12 +251,13 @@ export class ReplicaAccounts {
     },
   ): Promise<void> {
     const users = request.replicas.map((replica) => this.nameOf(replica));
-    await this.#repairHere(runner, users);
+    const { serverUuid, version } = request.facts;
+    await this.#repairHere(runner, users, version);
     if (missingAcknowledgers(request.facts.semiSyncSource) !== null) return;
     if (this.#unreplicated.length > 0) {
       if (request.expectsLogin) return void (this.#makeAt = this.#parts.now() + postponeMs);
       const options = { deadline: "acknowledged", connection: "marker", mayFail: true } as const;
-      await runner.run(this.#repairs(this.#unreplicated, users, options));
+      await runner.run(this.#repairs(this.#unreplicated, users, version, options));
       this.#unreplicated = [];
     }
     const { sessions, statementMs, replication: { password } } = this.#parts;
@@ -265,14 +268,13 @@ export class ReplicaAccounts {
     const rows = accountRows(await runner.guarded(work, { what, run: query }));
     const missing = users.filter((user) => !isUsable(rows, user));
     const options = { deadline: "acknowledged", connection: "marker" } as const;
-    await runner.run(createAccounts(missing, password, { ...options, mayFail: true }));
+    await runner.run(createAccounts(missing, password, version, { ...options, mayFail: true }));
     if (missing.length > 0) {
       const made = accountRows(await runner.guarded(work, { what, run: query }));
       const refused = missing.some((user) => !isUsable(made, user));
       // The rest of the reconciliation continues; the runner has logged a warning.
       if (refused) return void (this.#makeAt = this.#parts.now() + makeAgainMs);
     }
-    const { serverUuid, version } = request.facts;
     this.gave(serverUuid, missing);
     for (const user of missing) this.#replicated.add(user);
     // After a restart of the agent the passwords are unknown, but usually right.
@@ -294,9 +296,16 @@ export class ReplicaAccounts {
   }
 
   /** Writes no transaction, which could wait for a replica that needs its account to connect. */
-  async #repairHere(runner: StatementRunner, users: readonly string[]): Promise<void> {
+  async #repairHere(
+    runner: StatementRunner,
+    users: readonly string[],
+    version: Version,
+  ): Promise<void> {
     const damaged = this.#damaged;
-    const repairs = this.#repairs(damaged, users, { deadline: "thread", connection: "marker" });
+    const repairs = this.#repairs(damaged, users, version, {
+      deadline: "thread",
+      connection: "marker",
+    });
     if (repairs.length === 0) return;
     // Each attempt on a read-only primary locks all tables.
     this.#makeAt = this.#parts.now() + tryAgainMs;
@@ -308,14 +317,19 @@ export class ReplicaAccounts {
   }
 
   /** Only for `users`, because the account of a removed member must stay locked. */
-  #repairs(damaged: readonly Damage[], users: readonly string[], options: CreationOptions) {
+  #repairs(
+    damaged: readonly Damage[],
+    users: readonly string[],
+    version: Version,
+    options: CreationOptions,
+  ) {
     const { password, passwords } = this.#parts.replication;
     const among = (some: readonly Damage[]) =>
       users.filter((user) => some.some((damage) => damage.user === user));
     return [
       ...dropAccounts(among(damaged.filter(({ drops }) => drops)), options),
       // During a rotation, the first is the one that will remain.
-      ...createAccounts(among(damaged), passwords?.all[0] ?? password, options),
+      ...createAccounts(among(damaged), passwords?.all[0] ?? password, version, options),
     ];
   }
 }

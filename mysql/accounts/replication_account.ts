@@ -134,6 +134,7 @@ export function usableRow(rows: readonly AccountRow[], user: string): AccountRow
 export function createAccounts(
   users: readonly string[],
   password: string,
+  version: Version,
   options: CreationOptions = {},
 ): readonly Statement[] {
   return createOwnAccounts({
@@ -141,6 +142,7 @@ export function createAccounts(
     host: anyHost,
     credentials: { password },
     grants: [{ privileges: "REPLICATION SLAVE ON *.*" }],
+    version,
     what: `replication account ${users.join(", ")}`,
   }, options);
 }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { requireVersion } from "../version.ts";
 import { exemptFromPolicy } from "./passwords.ts";
 import {
   accountRows,
@@ -35,7 +36,8 @@ Deno.test("isReplicationAccount() matches only the cluster's account names", () 
 });
 
 Deno.test("createAccounts() creates new accounts and makes existing ones usable", () => {
-  const statements = createAccounts(["repl_a", "repl_b"], "it's");
+  const version = requireVersion("8.4.2");
+  const statements = createAccounts(["repl_a", "repl_b"], "it's", version);
   const identified = "'repl_a'@'%' IDENTIFIED BY 'it''s', 'repl_b'@'%' IDENTIFIED BY 'it''s'";
   assert.deepEqual(statements.map(({ sql }) => sql), [
     `CREATE USER IF NOT EXISTS ${identified} ${exemptFromPolicy} ACCOUNT LOCK`,
@@ -43,7 +45,12 @@ Deno.test("createAccounts() creates new accounts and makes existing ones usable"
     `ALTER USER ${identified} ${exemptFromPolicy} ACCOUNT UNLOCK`,
   ]);
   assert.deepEqual(statements.map(({ secret }) => secret), [true, false, true]);
-  assert.deepEqual(createAccounts([], "it's"), []);
+  assert.deepEqual(createAccounts([], "it's", version), []);
+});
+
+Deno.test("createAccounts() gives MySQL 8.0 the password only in ALTER USER", () => {
+  const statements = createAccounts(["repl_a"], "hunter2", requireVersion("8.0.33"));
+  assert.deepEqual(statements.map(({ sql }) => sql.includes("hunter2")), [false, false, true]);
 });
 
 Deno.test("givePassword() retains the old password if the server and the account allow it", () => {

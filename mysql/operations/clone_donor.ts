@@ -229,6 +229,7 @@ function accountStatements(
     // The server's default may be mysql_native_password, which an upgrade disables.
     credentials: { password, ...isModern && { plugin: "caching_sha2_password" } },
     grants: [{ privileges: `${(isModern ? clonePrivileges : tablePrivileges).join(", ")} ON *.*` }],
+    version,
     what: "the clone account",
   }, { deadline: "acknowledged", connection: "marker" });
 }

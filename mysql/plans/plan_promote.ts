@@ -200,7 +200,7 @@ function whileSemiSyncIsOff(facts: ServerFacts, goal: PromoteGoal): readonly Sta
   const users = missing.map(({ user }) => user);
   const remains = missing.filter(({ drops }) => drops).map(({ user }) => user);
   statements.push(...dropAccounts(remains, { mayFail }));
-  statements.push(...createAccounts(users, first?.password ?? "", { mayFail }));
+  statements.push(...createAccounts(users, first?.password ?? "", facts.version, { mayFail }));
   statements.push(...givePassword(old, old[0]?.password ?? "", facts.version));
   if (statements.length === 0) return [];
   return [...allowSuper(facts, goal), ...statements];

@@ -86,9 +86,11 @@ export function releasePrimary(facts: ReleaseFacts, goal: ReleaseGoal): readonly
     ...hasChannel ? [dialect.stopReplica, dialect.resetReplicaAll].map(sqlChange) : [],
     // It restarted during the release.
     ...state.readOnly ? [sqlChange("SET GLOBAL read_only = OFF")] : [],
-    ...createAccounts(creates ? [goal.user] : [], goal.password).map(({ sql, what, secret }) => {
-      return { ...sqlChange(sql), ...secret ? { shown: what } : {} };
-    }),
+    ...createAccounts(creates ? [goal.user] : [], goal.password, facts.version).map(
+      ({ sql, what, secret }) => {
+        return { ...sqlChange(sql), ...secret ? { shown: what } : {} };
+      },
+    ),
     ...keepAfterRestart(startup, { names: ["super_read_only"], value: "OFF", fallback: "OFF" }),
     // The line super_read_only turns read_only on before the persisted variables are applied.
     ...isStrict(startup) && startup.persisted !== null

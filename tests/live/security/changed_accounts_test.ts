@@ -94,6 +94,15 @@ Deno.test("xenon's accounts return by themselves", async (test) => {
     await next.sql("DROP USER root@localhost");
     await recovers(cluster, /'root'@'localhost' was dropped/);
   });
+  await step("no repair has logged a password in place of its hash", async () => {
+    const logged = [];
+    for (const { Log_name: name } of await next.sql("SHOW BINARY LOGS")) {
+      logged.push(...(await next.sql(`SHOW BINLOG EVENTS IN '${name}'`)).map(({ Info }) => Info));
+    }
+    const creations = logged.filter((sql) => /CREATE USER IF NOT EXISTS 'repl_/.test(String(sql)));
+    assert.ok(creations.length > 0);
+    for (const sql of creations) assert.doesNotMatch(String(sql), / AS '(?!\$A\$|\*)/);
+  });
   await step("a rotation stays in effect", async () => {
     const before = await notes(next);
     for (const account of ["replication", "admin"]) await next.xenonOk("mysql", "rotate", account);
