@@ -28,6 +28,7 @@ import { checkCopy, compareData, copyData, isEmptyServer, readServers } from "./
 import { finish } from "./finish.ts";
 import { formCluster } from "./found.ts";
 import { checkAgent, enableAgent, prepareHost } from "./host.ts";
+import { checkMembers, refuseAddition, settledByCopy } from "./members.ts";
 import type { Joining } from "./ports.ts";
 
 export interface JoinResult {
@@ -109,6 +110,12 @@ export async function planJoin(joining: Joining): Promise<readonly JoinStep[]> {
   const check = steps.find((step) => step.kind === "checkAdd");
   if (own?.backup.state === "NONE" && has("copy")) await checkCopy(run, members);
   else if (own !== null && check) await checkAdd(run, members, check.leaving);
+  if (own !== null && has("checkMembers")) {
+    // The setup gives its own ID to a server without data to keep.
+    const getsId = has("prepare") && (facts.data.kind === "empty" || run.request.discardData);
+    const ignored = [...has("copy") ? settledByCopy : [], ...getsId ? ["server_id"] : []];
+    await checkMembers(run, members, ignored);
+  }
   return steps;
 }
 
@@ -215,6 +222,8 @@ async function execute(
       return await checkCopy(run, members);
     case "checkAdd":
       return await checkAdd(run, members, step.leaving);
+    case "checkMembers":
+      return await checkMembers(run, members, step.copies ? settledByCopy : []);
     case "checkAgent":
       return await checkAgent(run);
     case "awaitCount":
@@ -261,17 +270,14 @@ async function change(run: Run, { view }: Gathered, verb: ChangeVerb, node: stri
 }
 
 async function checkAdd({ cluster, limits }: Run, { view }: Gathered, leaving: readonly string[]) {
-  const next = "correct that, and repeat xenon join";
   const { obstacles } = await callOrRefuse(cluster, {
     node: view.id,
     method: "cluster.planAdd",
     params: { nodes: [cluster.local], leaving: [...leaving] },
     deadlineMs: limits.callMs,
-    next,
+    next: "correct that, and repeat xenon join",
   });
-  if (obstacles.length === 0) return;
-  const details = obstacles.map((obstacle) => `- ${obstacle}`);
-  throw new Refusal("This host could not be added, for the reasons above", { details, next });
+  refuseAddition(obstacles);
 }
 
 /** Everything on this host that must be settled before the agent starts. */

@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import type { Loss } from "../../agent/diagnosis/cluster/prediction.ts";
 import { joinProgressPath } from "../../cmd/lookup.ts";
 import { pause } from "../../lib/real_clock.ts";
+import { currentProcess } from "../fakes/hosts/process.ts";
 import { ServerError } from "../fakes/mysqld/errors.ts";
+import { mysqlPort } from "../fakes/mysqld/installation.ts";
 import { type AssembledCluster, clusterTest, layoutTest } from "./cluster.ts";
 import type { Layout } from "./layouts.ts";
 import type { Member } from "./member.ts";
@@ -464,3 +466,37 @@ for (const isInPlace of [false, true]) {
     await host.xenon(command);
   });
 }
+
+/** The refusal must come before the suspension and the removal. */
+async function refusesEarly(cluster: AssembledCluster, host: Member, reason: RegExp) {
+  const { primary, replica } = cluster;
+  const command = `join --replace ${replica.id} --yes`;
+  assert.match(await host.refusal(`${command} --dry-run`), reason);
+  assert.match(await host.refusal(command), reason);
+  const status = await primary.status();
+  assert.ok(status?.voters.includes(replica.id) && !status.readOnly);
+}
+
+layoutTest("2+witness", "a closed port keeps the old member", async (cluster) => {
+  const { primary, replica, other: witness, retire } = cluster;
+  replica.host.losePower();
+  retire(replica);
+  const host = await newHost(cluster, replica);
+  const { network } = host.host;
+  const find = network.find.bind(network);
+  const close = (from: Member, to: Member, port: number) => {
+    network.find = (address) => {
+      const isClosed = "port" in address && address.host === to.host.address &&
+        address.port === port && currentProcess().host === from.host;
+      return isClosed ? undefined : find(address);
+    };
+  };
+  close(host, primary, mysqlPort);
+  await refusesEarly(cluster, host, /cannot log in to MySQL on (db1|192.0.2.1)/);
+  close(primary, host, mysqlPort);
+  await refusesEarly(cluster, host, /cannot log in to MySQL on (db4|192.0.2.4)/);
+  close(witness, host, 8801);
+  await refusesEarly(cluster, host, /cannot call the agent of (db4|192.0.2.4)/);
+  network.find = find;
+  await host.xenon(`join --replace ${replica.id} --yes`);
+});

@@ -88,8 +88,10 @@ export type JoinStep =
     | { readonly kind: "prepare"; readonly copies: boolean }
     | { readonly kind: "remove"; readonly node: string }
     | { readonly kind: "add"; readonly idle: boolean }
-    /** The dry run of `cluster add` with its preflight, as if `leaving` had been removed. */
+    /** The dry run of `cluster add`, as if `leaving` had been removed. */
     | { readonly kind: "checkAdd"; readonly leaving: readonly string[] }
+    /** Conflicts with the members, and the connections to and from them. */
+    | { readonly kind: "checkMembers"; readonly copies: boolean }
     /** The dry runs of the rebuild and of the agent's start. */
     | { readonly kind: "checkCopy" | "checkAgent" }
     /** Bootstraps or adopts the invited hosts. The join ends here unless all of them are ready. */

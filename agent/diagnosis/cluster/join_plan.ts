@@ -4,7 +4,7 @@
  * is given only if none is a refusal.
  *
  * For a reinstalled replica whose data is too old, while commits wait for it, the steps are: record,
- * prepare, startAgent, checkCopy, suspend, remove, copy, add, awaitCount and finish.
+ * prepare, startAgent, checkCopy, checkMembers, suspend, remove, copy, add, awaitCount and finish.
  */
 import type { JoinState } from "../../schemas/join.ts";
 import {
@@ -187,13 +187,10 @@ function* enter(facts: ClusterFacts, dead: string | undefined, copies: boolean):
   // only a vacancy lets the successor vote.
   const removesLast = dead !== undefined && dead !== local && !cluster.view.reduced &&
     leavesTooFewVoters(cluster.view, [dead]) && !lacksServers(cluster);
-  if (copies) {
-    const isRunning = own !== null && own.backup.state !== "NONE";
-    const changesFirst = suspension.length > 0 || dead === local;
-    if (changesFirst && !isRunning && !done.has("checkCopy")) yield { kind: "checkCopy" };
-  } else if (!isMember(facts) && !staysIdle(facts) && !done.has("checkAdd")) {
-    const leaving = dead === undefined || removesLast ? [] : [dead];
-    if (suspension.length + leaving.length > 0) yield { kind: "checkAdd", leaving };
+  const leaving = dead === undefined || removesLast ? [] : [dead];
+  const changesFirst = suspension.length > 0 || (copies ? dead === local : leaving.length > 0);
+  if (changesFirst && !isMember(facts)) {
+    yield* checks(facts, copies, leaving).filter(({ kind }) => !done.has(kind));
   }
   yield* suspension;
   if (dead === local) yield* remove(facts, dead);
@@ -202,6 +199,14 @@ function* enter(facts: ClusterFacts, dead: string | undefined, copies: boolean):
   yield* add(facts);
   if (removesLast) yield* remove(facts, dead);
   if (done.has("add") && !staysIdle(facts) && !done.has("awaitCount")) yield { kind: "awaitCount" };
+}
+
+/** What can be checked before a suspension or a removal. A running copy has passed its checks. */
+function checks(facts: ClusterFacts, copies: boolean, leaving: readonly string[]): JoinStep[] {
+  const members: JoinStep = { kind: "checkMembers", copies };
+  if (!copies) return staysIdle(facts) ? [] : [{ kind: "checkAdd", leaving }, members];
+  const isRunning = facts.own !== null && facts.own.backup.state !== "NONE";
+  return isRunning ? [] : [{ kind: "checkCopy" }, members];
 }
 
 /** A new leader may not know of a request, so it is repeated in each term until it has taken effect. */

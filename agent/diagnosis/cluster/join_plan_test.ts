@@ -60,7 +60,7 @@ Deno.test("only a dead member of a working cluster is replaced", () => {
 Deno.test("a new host takes a member's address only on request", () => {
   assert.equal(plan({ local: dead }), "address_taken");
   const request = { replace: dead };
-  assert.equal(plan({ local: dead, request }), "prepare checkCopy remove copy add");
+  assert.equal(plan({ local: dead, request }), "prepare checkCopy checkMembers remove copy add");
   const data = { kind: "usable" } as const;
   assert.equal(plan({ local: dead, request, data }), "prepare checkAgent remove add");
   assert.equal(plan({ ...reinstalled, own: statusOf(dead) }), "");
@@ -85,8 +85,8 @@ Deno.test("the progress of 0.9.0 after a removal leads to the copy that it lacke
 });
 
 Deno.test("data is judged before anything changes, and replaced only if it is the cluster's", () => {
-  const copy = "prepare checkCopy remove copy add";
-  assert.equal(plan({ ...reinstalled, data: { kind: "usable" } }), "prepare checkAdd remove add");
+  const copy = "prepare checkCopy checkMembers remove copy add";
+  assert.equal(plan({ ...reinstalled, data: { kind: "usable" } }), "prepare checkAdd checkMembers remove add");
   assert.equal(plan({ ...reinstalled, data: { kind: "outdated" } }), copy);
   assert.equal(plan({ ...reinstalled, data: { kind: "foreign" } }), "data_foreign");
   const request = { replace: dead, discardData: true };
@@ -128,5 +128,13 @@ Deno.test("the result must be the requested kind of member", () => {
   assert.equal(
     plan({ configured: asIdle, request: { replace: dead }, view }),
     "prepare copy remove add",
+  );
+});
+
+Deno.test("the host is checked against the members before writes are suspended for its copy", () => {
+  const view = { witness: alive, reducible: true };
+  assert.equal(
+    plan({ request: { replace: dead }, view }),
+    "prepare checkCopy checkMembers suspend copy remove add",
   );
 });
