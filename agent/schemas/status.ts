@@ -129,6 +129,8 @@ const mysqlSchema = v.object({
   /** GTID sets in MySQL's text form. */
   executed: text,
   received: text,
+  /** gtid_purged, on a leader whose member list records a forced failover. Absent if it is empty. */
+  purged: v.exactOptional(text),
   receiverRunning: v.boolean(),
   applierRunning: v.boolean(),
   /** The lag in whole seconds, as text like in SHOW REPLICA STATUS; empty while unknown. */

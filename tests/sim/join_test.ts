@@ -15,8 +15,11 @@ import { run } from "./world.ts";
 
 /** Use JOIN_SEEDS=2000 for a long run. */
 const length = Number(Deno.env.get("JOIN_SEEDS") ?? 48);
-/** In 117, the witness of a pair dies between the removal and the addition. */
-const seeds = [...Array.from({ length }, (_, index) => index + 1), 117];
+/**
+ * In 72, an evicted server lacks purged transactions. In 117, the witness of a pair dies between the
+ * removal and the addition.
+ */
+const seeds = [...Array.from({ length }, (_, index) => index + 1), 72, 117];
 
 const layouts: readonly Layout[] = [
   { servers: 3, hasWitness: false, minimum: 1 },

@@ -175,9 +175,10 @@ export class Commands {
   #add(index: number): void {
     const { hosts, agents, servers } = this.#cluster;
     const { config, isWitness } = agents[index]!;
-    // The status does not have gtid_purged, so only the refusal of `cluster add` names this rebuild.
     const primary = servers.find(({ writable }) => writable);
-    if (!isWitness && primary && !primary.canServe(servers[index]!)) this.#rebuild(index);
+    if (!isWitness && primary && !primary.canServe(servers[index]!)) {
+      throw new Violation("predicted", `${config.id} cannot be added: it lacks purged transactions`);
+    }
     this.#until(`the addition of ${config.id}`, (leader) => {
       const { kind } = memberOf(leader.disk.membership, config.id) ?? {};
       // A witness gets its vote only once there are two servers.

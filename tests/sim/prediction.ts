@@ -273,14 +273,16 @@ export function answerOf(agent: SimAgent, server: FakeServer): StatusResult {
     { executed: gtidsOf(server.executed.text()), received: gtidsOf(state.server.position) };
   const cluster = status.cluster && uuidOf(MARKER);
   const election = status.election && { election: withGtids(status.election) };
-  const mysql = { ...status.mysql, ...sets };
+  const purged = status.mysql.purged && { purged: gtidsOf(server.purged.text()) };
+  const mysql = { ...status.mysql, ...sets, ...purged };
   return { id: config.id, ok: { ...status, cluster, mysql, ...election } };
 }
 
 function withSource(server: FakeServer): ReturnType<typeof factsOf> {
   const facts = factsOf(server);
   const source = { sourceHost: nameOf(server.upstream?.source.index ?? 25), sourcePort: mysqlPort };
-  return { ...facts, replication: facts.replication && { ...facts.replication, ...source } };
+  const replication = facts.replication && { ...facts.replication, ...source };
+  return { ...facts, replication, purged: server.purged.text() };
 }
 
 function withGtids(election: NonNullable<NodeStatus["election"]>): typeof election {

@@ -246,6 +246,21 @@ Deno.test("the advice for an evicted member has its commands, whatever is known 
   }
 });
 
+Deno.test("an evicted server is rebuilt first if the primary has purged what it lacks", () => {
+  const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
+  const status = statusOf(replica, {
+    reasons: [{ name: "left_out", node: primary, transactions: "" }],
+    mysql: { ...statusOf(replica).mysql, executed: `${uuid}:1-10`, received: "" },
+  });
+  const fixWith = (purged: string) => {
+    const view = statusOf(primary, { mysql: { ...statusOf(primary).mysql, purged } });
+    const node = { id: replica, ok: status };
+    return problemsOf(node, { nodes: [node, { id: primary, ok: view }], view })[0]?.message ?? "";
+  };
+  assert.ok(fixWith(`${uuid}:1-10`).endsWith(commands.add(replica).line));
+  assert.ok(fixWith(`${uuid}:1-11`).endsWith(commands.rebuild({ from: primary }).line));
+});
+
 Deno.test("a replica that needs a rebuild is not advised to wait for transactions", () => {
   for (const name of ["committed_missing", "transactions_uncertain"]) {
     const ineligible = { message: "", reasons: [{ name }, { name: "transactions_extra" }] };

@@ -3,7 +3,7 @@ import { isRevertName } from "../../../raft/model/state.ts";
 import { describeUnlogged } from "../../../raft/model/reason_messages.ts";
 import { agentControl } from "../../config/agent_control.ts";
 import { severityOf, withTrait } from "../registry/checks.ts";
-import { gtidPositions } from "../../schemas/positions.ts";
+import { gtidPositions, position } from "../../schemas/positions.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import { type Advice, type Remedy, remedy } from "./advice.ts";
 import {
@@ -139,11 +139,11 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
 }
 
 /** `extra` is the GTID set that only the evicted server has, if that is known. */
-function readmission(id: string, member: string, extra: unknown = null, isEmpty = false): Remedy {
+function readmission(id: string, member: string, extra: unknown = null, needsCopy = false): Remedy {
   const add = commands.add(id);
   const from = member === id ? "MEMBER" : member;
   const before = `it was evicted; before "${add.line}" can add it again, rebuild it on that host`;
-  if (isEmpty && !extra) return remedy(before, commands.rebuild({ from }));
+  if (needsCopy && !extra) return remedy(before, commands.rebuild({ from }));
   if (extra === "") {
     const what = "it was evicted; stop its agent to retire it, or add it again, from a member";
     return { ...remedy(what, add), on: member };
@@ -177,7 +177,9 @@ function evictionRemedy(status: NodeStatus, view: NodeStatus): Remedy {
   const reused = status.ineligible?.reasons.find(({ name }) => isRevertName(name));
   const extra = reused?.transactions ?? eviction?.transactions ?? compared;
   const isEmpty = status.mysqld.noData || lacksData(status, view) && !lacksData(view, view);
-  return readmission(id, member, extra, isEmpty);
+  const isOutdated = mysql.state === "ALIVE" &&
+    gtidPositions.subtract(position(view.mysql.purged ?? ""), votingPosition(status)) !== "";
+  return readmission(id, member, extra, isEmpty || isOutdated);
 }
 
 /** Whether a rebuild would give up data about which a warning has its own instructions. */

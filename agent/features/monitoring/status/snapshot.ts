@@ -389,6 +389,8 @@ function mysqlOf(context: SnapshotContext): NodeStatus["mysql"] {
     option,
     executed: facts.executed,
     received: facts.received,
+    ...leading && state.durable.membership?.override && facts.purged !== "" &&
+      { purged: facts.purged },
     // radondb/xenon shows a primary's threads as running; scripts rely on it.
     receiverRunning: leading || replication?.receiver === "running",
     applierRunning: leading || replication?.applier === "running",
