@@ -177,7 +177,10 @@ export class Commands {
     const { config, isWitness } = agents[index]!;
     const primary = servers.find(({ writable }) => writable);
     if (!isWitness && primary && !primary.canServe(servers[index]!)) {
-      throw new Violation("predicted", `${config.id} cannot be added: it lacks purged transactions`);
+      throw new Violation(
+        "predicted",
+        `${config.id} cannot be added: it lacks purged transactions`,
+      );
     }
     this.#until(`the addition of ${config.id}`, (leader) => {
       const { kind } = memberOf(leader.disk.membership, config.id) ?? {};

@@ -86,7 +86,10 @@ Deno.test("the progress of 0.9.0 after a removal leads to the copy that it lacke
 
 Deno.test("data is judged before anything changes, and replaced only if it is the cluster's", () => {
   const copy = "prepare checkCopy checkMembers remove copy add";
-  assert.equal(plan({ ...reinstalled, data: { kind: "usable" } }), "prepare checkAdd checkMembers remove add");
+  assert.equal(
+    plan({ ...reinstalled, data: { kind: "usable" } }),
+    "prepare checkAdd checkMembers remove add",
+  );
   assert.equal(plan({ ...reinstalled, data: { kind: "outdated" } }), copy);
   assert.equal(plan({ ...reinstalled, data: { kind: "foreign" } }), "data_foreign");
   const request = { replace: dead, discardData: true };
