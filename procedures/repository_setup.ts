@@ -6,7 +6,7 @@ import { callSlow } from "../agent/transport/rpc/slow_calls.ts";
 import { pollUntil } from "../lib/clock.ts";
 import { failuresIn, valuesIn } from "./calls.ts";
 import { checkConfiguration, type ConfigurationPorts, requireAll } from "./configure.ts";
-import { gather } from "./gather.ts";
+import { gather, silentMs } from "./gather.ts";
 import type { ProcedureClock } from "./ports.ts";
 
 const retry = "xenon backup setup";
@@ -105,7 +105,10 @@ export async function startFirstBackup(ports: SetupPorts): Promise<FirstBackup> 
   const { cluster, clock, deadlineMs, queryMs, waitMs } = ports;
   const call = { params: {}, deadlineMs };
   let reason = "the primary has not opened the repository";
-  const first = await pollUntil<FirstBackup>(clock, { everyMs: 500, limitMs: waitMs }, async () => {
+  const say = sayOnce(ports);
+  const polling = { everyMs: 500, limitMs: waitMs };
+  const first = await pollUntil<FirstBackup>(clock, polling, async (waitedMs) => {
+    say(waitedMs, `the first backup to start: ${reason}`);
     const leader = (await gather(cluster, queryMs)).view.leader || cluster.local;
     const status = await callPeer(cluster, leader, { ...call, method: "backup.status" });
     const { overview, running, error } = "ok" in status && status.ok.repository || {};
@@ -128,9 +131,22 @@ export async function startFirstBackup(ports: SetupPorts): Promise<FirstBackup> 
 }
 
 /** The status shows a backup only after the primary's next round. The backup is valid without that. */
-export async function waitUntilListed({ cluster, clock, queryMs }: SetupPorts): Promise<void> {
-  await pollUntil(clock, { everyMs: 500, limitMs: 15_000 }, async () => {
+export async function waitUntilListed(ports: SetupPorts): Promise<void> {
+  const { cluster, clock, queryMs } = ports;
+  const say = sayOnce(ports);
+  await pollUntil(clock, { everyMs: 500, limitMs: 15_000 }, async (waitedMs) => {
+    say(waitedMs, "the status to show the backup");
     const gathered = await gather(cluster, queryMs).catch(() => null);
     return gathered?.view.repository?.lastBackupAt ?? null;
   });
+}
+
+/** The result reports one wait, when that has become long. */
+function sayOnce({ report }: SetupPorts): (waitedMs: number, what: string) => void {
+  let isSaid = false;
+  return (waitedMs, what) => {
+    if (isSaid || waitedMs < silentMs) return;
+    isSaid = true;
+    report(`Waiting for ${what}`);
+  };
 }

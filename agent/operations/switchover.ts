@@ -263,6 +263,8 @@ interface Limits {
   /** For the request, and again for a switchover that outlasts it. */
   readonly deadlineMs: number;
   readonly timing: Timing;
+  /** Is told if the switchover outlasts its request. */
+  readonly report?: (line: string) => void;
 }
 
 /** The target asks the leader for the leadership, as in `raft trytoleader`. */
@@ -297,7 +299,7 @@ async function awaitOutcome(
   cluster: Cluster,
   { leader, to }: SwitchoverPlan,
   failure: string,
-  { deadlineMs, timing }: Limits,
+  { deadlineMs, timing, report }: Limits,
 ): Promise<void> {
   const roundMs = timeScaleOf(deadlineMs) * roundDeadlineMs;
   const observe = async () => {
@@ -306,9 +308,12 @@ async function awaitOutcome(
     return { transfers, now: await gatherCluster(cluster, roundMs) };
   };
   const polling = { everyMs: electionPollMs, limitMs: deadlineMs };
+  let rounds = 0;
   const { transfers, now } = await pollUntil(timing, polling, async () => {
     const seen = await observe();
-    return !seen.transfers && hasServingPrimary(seen.now) && seen;
+    if (!seen.transfers && hasServingPrimary(seen.now)) return seen;
+    if (rounds++ === 0) report?.(`Waiting for the switchover to ${to} to end`);
+    return null;
   }) ?? await observe();
   const isElected = now.view?.leader === to;
   if (isElected && hasServingPrimary(now)) return;

@@ -44,6 +44,8 @@ export function describeFailoverEvent(event: FailoverEvent): string {
       return `Waiting for the next election: ${oneLine(event.message)}`;
     case "awaiting_writes":
       return `Waiting for a writable primary: ${oneLine(event.message)}`;
+    case "awaiting_promotion":
+      return `Waiting for the promotion of ${event.node} to end: its MySQL keeps crashing`;
     case "awaiting_reelection":
       return `Waiting for ${event.node}: MySQL restarts if commits were waiting`;
   }

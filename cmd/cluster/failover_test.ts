@@ -59,6 +59,8 @@ interface Place {
   readonly handsOn?: "soon" | "never";
   /** The survivor refuses the survey. */
   readonly refuses?: boolean;
+  /** For four seconds, another member is being promoted although its server keeps crashing. */
+  readonly crashing?: boolean;
 }
 
 async function failover(words: string, place: Place = {}) {
@@ -77,6 +79,11 @@ async function failover(words: string, place: Place = {}) {
   const cluster: Cluster = {
     local: left,
     call: (endpoint, question, deadline) => {
+      if (place.crashing && endpoint === gone && env.now() < 4_000) {
+        const warnings = [{ name: "server_crashing", message: "" }];
+        const status = statusOf(gone, { warnings, promotion: "WaitUntilAfterGTID" });
+        return Promise.resolve({ ok: encodeKeys(status) });
+      }
       if (slow && question.method === "cluster.failover") {
         return Promise.resolve(errorResult("refused", "not elected: no majority answered"));
       }
@@ -321,4 +328,9 @@ Deno.test("evicting a primary that continued alone names the writes at risk", ()
     );
   assert.match(plan(gone), /ALL WRITES SINCE 1970-01-01 00:00:00Z may exist only on/);
   assert.doesNotMatch(plan(left), /ALL WRITES/);
+});
+
+Deno.test("cluster failover says that it waits for a failing promotion", async () => {
+  const { said } = await failover("", { crashing: true });
+  assert.deepEqual(said, [`Waiting for the promotion of ${gone} to end: its MySQL keeps crashing`]);
 });

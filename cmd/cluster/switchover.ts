@@ -117,6 +117,7 @@ async function switchOver(
   const { message, downtimeMs } = await runSwitchover(cluster, plan, {
     deadlineMs,
     timing: env,
+    report,
   });
   const { leader, to, successors, warnings } = plan;
   return {

@@ -318,6 +318,10 @@ Deno.test("cluster switchover waits for an election that outlasts its request", 
   const refusal = "the request timed out";
   const late = await switchover("--yes", { refusal, electionMs: 5_000 });
   assert.match(late.stdout, /Switchover complete/);
+  assert.equal(
+    late.reported.filter((line) => line.startsWith("Waiting for the switchover")).length,
+    1,
+  );
   const open = await switchover("--yes", { refusal, electionMs: 60_000 });
   assert.match(open.stderr, /run xenon status, and try again only if/);
 });

@@ -8,7 +8,7 @@ export type FailoverEvent =
   | { readonly kind: "fetch_progress" | "fetched" | "fetch_failed"; readonly message: string }
   /** `message` is the candidate's response to the request. */
   | { readonly kind: "awaiting_election" | "awaiting_writes"; readonly message: string }
-  | { readonly kind: "awaiting_reelection"; readonly node: string };
+  | { readonly kind: "awaiting_reelection" | "awaiting_promotion"; readonly node: string };
 
 export interface FailoverPorts extends Observer<FailoverEvent> {
   readonly cluster: Cluster;

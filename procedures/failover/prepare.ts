@@ -60,14 +60,15 @@ function needsSilentLeader({ reduced, silent, stopped = [] }: FailoverInventory)
 /** The cluster's state, once no other member whose server keeps crashing is being promoted. */
 async function afterFailingPromotion(
   to: string,
-  { cluster, clock, limitMs }: FailoverPorts,
+  { cluster, clock, limitMs, notify }: FailoverPorts,
 ): Promise<ClusterView> {
   const endsAt = clock.now() + limitMs;
-  while (true) {
+  for (let round = 0;; round++) {
     const gathered = await gatherAnywhere(cluster, roundDeadlineMs);
     const { view } = gathered;
     const isFailing = view !== null && view.id !== to && isFailingPromotion(view);
     if (!isFailing || clock.now() >= endsAt) return gathered;
+    if (round === 0) notify({ kind: "awaiting_promotion", node: view.id });
     await clock.sleep(failoverPollMs);
   }
 }
