@@ -897,6 +897,11 @@ var spans = {
     until: "8.0.11",
     source: notes("8.0.11")
   },
+  "the password of a skipped CREATE USER in the binary log": {
+    from: "8.0.11",
+    until: "8.4.0",
+    source: "seen on 8.0.33, and not on 8.4.2"
+  },
   "tags in GTIDs": {
     from: "8.3.0",
     source: notes("8.3.0")
@@ -3757,6 +3762,8 @@ var summarySchema = v13.object({
 var tableCheckSchema = v13.object({
   /** They are known to differ, so the server is never promoted. */
   differ: v13.exactOptional(v13.boolean()),
+  /** It has joined with its own data, which may be the only copy of some rows, and is not repaired. */
+  joined: v13.exactOptional(v13.boolean()),
   /** The repair has set replica_exec_mode, and the binary logs lack the changes that were skipped. */
   skipped: v13.exactOptional(v13.boolean())
 });
@@ -4315,6 +4322,8 @@ var mysqlSchema = v18.object({
   /** GTID sets in MySQL's text form. */
   executed: text4,
   received: text4,
+  /** gtid_purged, on a leader whose member list records a forced failover. Absent if it is empty. */
+  purged: v18.exactOptional(text4),
   receiverRunning: v18.boolean(),
   applierRunning: v18.boolean(),
   /** The lag in whole seconds, as text like in SHOW REPLICA STATUS; empty while unknown. */
@@ -5930,6 +5939,7 @@ function buildDialect(version, semiSyncNames, replicaNames) {
     variables: {
       logReplicaUpdates: newNames ? "log_replica_updates" : "log_slave_updates",
       skipReplicaStart: skipReplicaStart(version),
+      replicaExecMode: newNames ? "replica_exec_mode" : "slave_exec_mode",
       replicaNetTimeout: newNames ? "replica_net_timeout" : "slave_net_timeout"
     },
     hasFilterTables: has(version, "replication filter tables")
@@ -6000,6 +6010,9 @@ var disableBinaryLog = statement(setLogBin(false), "disable binary logging for t
 // mysql/accounts/passwords.ts
 var exemptFromPolicy = "PASSWORD EXPIRE NEVER /*!80003 PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY */";
 var samePasswordAgain = `IDENTIFIED BY '<its password>' ${exemptFromPolicy}`;
+
+// mysql/accounts/own_accounts.ts
+var noPassword = `WITH 'caching_sha2_password' AS '$A$005$${"x".repeat(63)}'`;
 
 // mysql/accounts/replication_account.ts
 var hashCharacters = 10;

@@ -79,18 +79,16 @@ export function releasePrimary(facts: ReleaseFacts, goal: ReleaseGoal): readonly
   const { state, startup, accounts } = facts;
   const dialect = dialectFor(facts);
   const hasChannel = state.channels.some(({ name }) => name === "");
-  const creates = goal.createsAccount && !isUsable(accounts, goal.user);
+  const missing = goal.createsAccount && !isUsable(accounts, goal.user) ? [goal.user] : [];
   return [
     ...sourceSettings(facts, goal.semiSync),
     ...acknowledge(facts, ownSemiSync(facts).acknowledges),
     ...hasChannel ? [dialect.stopReplica, dialect.resetReplicaAll].map(sqlChange) : [],
     // It restarted during the release.
     ...state.readOnly ? [sqlChange("SET GLOBAL read_only = OFF")] : [],
-    ...createAccounts(creates ? [goal.user] : [], goal.password, facts.version).map(
-      ({ sql, what, secret }) => {
-        return { ...sqlChange(sql), ...secret ? { shown: what } : {} };
-      },
-    ),
+    ...createAccounts(missing, goal.password, state.version).map(({ sql, what, secret }) => {
+      return { ...sqlChange(sql), ...secret ? { shown: what } : {} };
+    }),
     ...keepAfterRestart(startup, { names: ["super_read_only"], value: "OFF", fallback: "OFF" }),
     // The line super_read_only turns read_only on before the persisted variables are applied.
     ...isStrict(startup) && startup.persisted !== null
