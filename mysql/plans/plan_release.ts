@@ -86,7 +86,7 @@ export function releasePrimary(facts: ReleaseFacts, goal: ReleaseGoal): readonly
     ...hasChannel ? [dialect.stopReplica, dialect.resetReplicaAll].map(sqlChange) : [],
     // It restarted during the release.
     ...state.readOnly ? [sqlChange("SET GLOBAL read_only = OFF")] : [],
-    ...createAccounts(missing, goal.password, state.version).map(({ sql, what, secret }) => {
+    ...createAccounts(missing, goal.password, startup.version).map(({ sql, what, secret }) => {
       return { ...sqlChange(sql), ...secret ? { shown: what } : {} };
     }),
     ...keepAfterRestart(startup, { names: ["super_read_only"], value: "OFF", fallback: "OFF" }),
