@@ -24,6 +24,9 @@ const submitMs = 10_000;
 const outageMsMax = 30_000;
 
 const numberMax = 1_000_000_000;
+/** Begins each line with a reason for a job's refusal. The job's message ends with all of them. */
+const problemPrefix = "problem: ";
+const problemLengthMax = 800;
 
 export const jobsCommand = group({
   name: "jobs",
@@ -137,6 +140,7 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
   const names = following.names ?? await readMemberNames(cluster);
   let { number } = following;
   const detached = new Error("Detached");
+  const problems: string[] = [];
   try {
     const followed = { node: cluster.local, number, deadlineMs, outageMsMax };
     const result = await readJobToEnd(cluster, followed, {
@@ -147,6 +151,7 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
       },
       onPage(page, dropped) {
         number = page.job.number;
+        problems.push(...page.lines.filter(isProblem));
         if (quiet) return;
         if (dropped > 0) screen.line(`(${dropped} earlier lines are no longer available)`);
         for (const line of linesToShow(page, following)) screen.line(names.inText(line));
@@ -155,7 +160,7 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
         }
       },
     });
-    if ("ok" in result) return outcomeOf(result.ok, names);
+    if ("ok" in result) return outcomeOf(result.ok, problems, names);
     const message = `no response for ${outageMsMax / 1_000} s`;
     const failed = isUnreachable(result.failed) ? { ...result.failed, message } : result.failed;
     throw callError(cluster.local, failed, { next: jobsAdvice });
@@ -165,7 +170,12 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
   }
 }
 
-/** Drops the last line of a failed job, because the error message repeats it. */
+/** A line that an error would shorten stays in the job's output. */
+function isProblem(line: string): boolean {
+  return line.startsWith(problemPrefix) && line.length <= problemLengthMax;
+}
+
+/** Drops the problems and the last line of a failed job, because the error has them. */
 function linesToShow(
   { job, from, lines, details = [] }: JobPage,
   { showsDetails = false, hides }: FollowOptions,
@@ -173,18 +183,26 @@ function linesToShow(
   const repeated = ["failed", "canceled"].includes(job.state) && lines.at(-1) === job.message;
   return (repeated ? lines.slice(0, -1) : lines)
     .filter((_line, index) => showsDetails || !details.includes(from + index))
-    .filter((line) => !hides?.test(line));
+    .filter((line) => !isProblem(line) && !hides?.test(line));
 }
 
-function outcomeOf(job: JobSummary, names: MemberNames): Outcome {
+function outcomeOf(job: JobSummary, problems: readonly string[], names: MemberNames): Outcome {
   if (job.state === "done") {
     const reasons = job.incomplete ? ["see the warnings in its output"] : [];
     return withIncomplete(success(""), `The result of job ${job.number} (${job.kind})`, reasons);
   }
   const how = job.state === "canceled" ? "was canceled" : "failed";
-  const reason = names.inText(job.message);
-  const message = `Job ${job.number} (${job.kind}) ${how}: ${reason}`;
-  return explain(new CommandError(message, { next: nextStep(job) }));
+  const { reason, details } = failureOf(job.message, problems);
+  const message = `Job ${job.number} (${job.kind}) ${how}: ${names.inText(reason)}`;
+  const shown = details.map((line) => names.inText(line));
+  return explain(new CommandError(message, { next: nextStep(job), details: shown }));
+}
+
+/** Several problems get a line each, instead of their place in the message. */
+function failureOf(message: string, problems: readonly string[]) {
+  if (problems.length < 2) return { reason: message, details: [] };
+  const start = message.indexOf(`: ${problems[0]!.slice(problemPrefix.length, 100)}`);
+  return { reason: start < 0 ? message : message.slice(0, start), details: problems };
 }
 
 function nextStep({ kind, state, step }: JobSummary): string {

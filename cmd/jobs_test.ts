@@ -170,6 +170,22 @@ Deno.test("followJob() prints a failed job's reason once", async () => {
   assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), lines);
 });
 
+Deno.test("followJob() prints each problem of a refusal once", async () => {
+  const summary = "Cannot rebuild this node; nothing was changed";
+  const refusal = async (...problems: string[]) => {
+    const message = `${summary}: ${problems.join("; ")}`;
+    const all = [...lines, ...problems.map((problem) => `problem: ${problem}`), message];
+    const { cluster } = agentWith(all, { state: "failed", message });
+    const { screen, context } = stage();
+    const { stderr } = await followJob(cluster, { number: 7, context });
+    assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), lines);
+    return stderr.replace(/; next: .*\n/, "");
+  };
+  const failed = `xenon: Job 7 (rebuild) failed: ${summary}`;
+  assert.equal(await refusal("a: do b"), `${failed}: a: do b`);
+  assert.equal(await refusal("a: do b", "c; d"), `problem: a: do b\nproblem: c; d\n${failed}`);
+});
+
 Deno.test("followJob() detaches on Ctrl-C and shows how to reattach", async () => {
   const { cluster } = agentWith(lines, { state: "done" });
   const { context } = stage(1);

@@ -57,6 +57,13 @@ export function startMismatches(facts: ServerFacts): readonly SettingMismatch[] 
   return settingMismatches(facts).filter(({ line }) => names.test(line?.name ?? ""));
 }
 
+/** Whether a setting keeps InnoDB from writing, so that the server cannot replicate until a restart. */
+export function refusesWrites(facts: ServerFacts): boolean {
+  return unsafeVariables(facts).some(({ name }) =>
+    name === "innodb_force_recovery" || name === "innodb_read_only"
+  );
+}
+
 function describe({ message, fix }: SettingMismatch): string {
   return `${message}: ${fix}`;
 }

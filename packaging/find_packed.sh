@@ -10,7 +10,7 @@ stamp=$cache/verified-$program_sum-$runtime_sum
 # unpack TARGET SUM MODE SKIP SIZE: extracts the SIZE bytes that end SKIP bytes before the end of this file.
 # Writes a temporary file and renames it, so that a concurrent start never sees a partial file.
 unpack() {
-  fresh=$(mktemp "$cache/.new.XXXXXX") || die "Cannot write to \"$cache\": set XENON_HOME"
+  fresh=$(mktemp "$cache/.new.XXXXXX") || die "Cannot write to \"$cache\": set XENON_HOME to another directory"
   # If SIGPIPE is ignored, as in systemd services, tail reports an error when head exits.
   tail -c "$(($4 + $5))" -- "$self" 2>/dev/null | head -c "$5" | gzip -dc >"$fresh" 2>/dev/null
   found=$(sha256sum <"$fresh" | cut -d ' ' -f 1)
@@ -60,7 +60,7 @@ repair_cache() {
   runtime_is_good || unpack "$runtime" "$runtime_sum" 755 0 "$runtime_size"
   "$runtime" --version >/dev/null 2>&1 || {
     [ "$(uname -m)" != "$machine" ] ||
-      die "Cannot execute \"$runtime\", which needs glibc and a mount without noexec: set XENON_HOME"
+      die "Cannot execute \"$runtime\", which needs glibc and a mount without noexec: set XENON_HOME to another directory"
     rm -f -- "$runtime"
     die "This file is for $machine, but this host is $(uname -m): use the file for that CPU"
   }

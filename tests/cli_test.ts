@@ -20,7 +20,7 @@ Deno.test("xenon cluster status prints the table of three agents and exits with 
   await withAgents(async ({ members, config }) => {
     const { code, stdout, stderr } = await xenon(["cluster", "status", "--config", config]);
     assert.deepEqual([code, stderr], [0, ""]);
-    assert.match(stdout, /\(3 rows\)\nn=3 q=2 k=1/);
+    assert.match(stdout, /\(3 rows\)\n.*3\/3 voters healthy/);
     for (const member of members) assert.ok(stdout.includes(`\n${member}: `), stdout);
   });
 });

@@ -118,7 +118,7 @@ async function resume(run: Run, begun: RebuildCheckpoint | null): Promise<string
   );
 }
 
-/** Prints one line per problem. The error repeats them all for the job status. */
+/** The error repeats the lines for the job status. A command prints only one of the two. */
 function refusal(task: JobTask, problems: readonly string[]): Error {
   for (const problem of problems) task.report(`problem: ${problem}`);
   const found = plural(problems.length, "problem");

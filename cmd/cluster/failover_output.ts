@@ -232,10 +232,7 @@ export function plannedEviction(plan: Eviction, to: string, columns: number | nu
 
 /** `primary` differs from the target `to` if that stays read-only. */
 export function evictionOutput(inventory: FailoverInventory, to: string, primary: string): Output {
-  const { n, q, k } = inventory.next;
-  const evicted = without(inventory);
-  const message =
-    `Forced failover complete: ${primary} is the primary${evicted} (n=${n}, q=${q}, k=${k})`;
+  const message = `Forced failover complete: ${primary} is the primary${without(inventory)}`;
   const output = outputOf(message, { to: primary, inventory, done: true });
   const later =
     "An evicted host that returns stays read-only; its status shows how to add it again";

@@ -155,7 +155,7 @@ Deno.test("cluster failover --allow-data-loss requires the cluster ID as confirm
     assert.match(
       stdout,
       new RegExp(
-        `^Forced failover complete: ${left} is the primary without ${other} and ${gone} \\(n=1, q=1, k=0`,
+        `^Forced failover complete: ${left} is the primary without ${other} and ${gone}\\n1 voter; `,
       ),
     );
     assert.ok(said.some((line) => /power these hosts off first/.test(line)), said.join("\n"));

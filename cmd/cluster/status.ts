@@ -266,18 +266,17 @@ function isRestricted({ nodes, view }: Gathered): boolean {
 /** The lines below the status table: quorum, failure tolerance, and each node's message. */
 function summary(gathered: Gathered, names: MemberNames): string {
   const { nodes, view } = gathered;
-  const { n, q, k } = view.quorum;
-  const tolerance = view.tolerance.message === "" ? "" : `: ${oneLine(view.tolerance.message)}`;
+  const tolerance = oneLine(view.tolerance.message);
   // Only the leader's view of the quorum is current.
   const attribution = view.role === "LEADER" || nodes.length === 1
     ? ""
-    : ` according to ${view.id}`;
+    : `According to ${view.id}: `;
   const overview = [
     ...(view.role === "LEADER" || view.cluster === null || isRestricted({ nodes, view })
       ? []
       : [verdictMessage({ nodes, view })]),
-    `n=${n} q=${q} k=${k}${attribution}${tolerance}`,
-    ...n === 0 ? [] : [describeQuorum(view.quorum)],
+    ...tolerance === "" ? [] : [attribution + tolerance],
+    ...view.quorum.n === 0 ? [] : [describeQuorum(view.quorum)],
     ...view.role === "LEADER" && view.reduced ? [describeReduction(view)] : [],
     ...standbyLines(view),
     ...zoneLines({ nodes, view }),

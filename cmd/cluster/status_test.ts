@@ -33,8 +33,8 @@ Deno.test("clusterStatus() exits with 0 if every member responded", async () => 
   assert.match(
     result.stdout,
     new RegExp(
-      "\\(3 rows\\)\\nn=3 q=2 k=1: 3/3 voters healthy; tolerates 1 failure\\n" +
-        "3 voters \\(n\\); .* 2 votes \\(q\\); .* 1 replica \\(k\\)\\n" +
+      "\\(3 rows\\)\\n3/3 voters healthy; tolerates 1 failure\\n" +
+        "3 voters; .* 2 votes; .* 1 replica\\n" +
         `Expected write downtime if ${leader} fails now: about 1.4 s\\n` +
         `${first}: following ${leader}\\n${second}: following ${leader}\\n` +
         `${leader}: leading term 182: 3 of 3 voters answered\\n$`,
@@ -57,7 +57,7 @@ Deno.test("clusterStatus() waits one deadline for any number of dead hosts", asy
   assert.match(result.stdout, new RegExp(`\\| ${leader} \\| UNKNOW {26}\\| UNKNOW  \\|`));
   assert.match(
     result.stdout,
-    /\nn=3 q=2 k=1 according to 192\.168\.0\.109:8801: 3\/3 voters healthy/,
+    /\nAccording to 192\.168\.0\.109:8801: 3\/3 voters healthy/,
   );
   assert.match(result.stdout, /192\.168\.0\.154:8801: no status: no answer within 1\.5 s/);
 });
@@ -82,7 +82,7 @@ Deno.test("clusterStatus() asks the members in the state file if the local agent
   const members = () => Promise.resolve({ members: guideNodes, voters: guideNodes });
   const { result } = await fake.finish(clusterStatus({ ...fake, local, members }, 1000));
   assert.equal(result.complete, false);
-  assert.match(result.below ?? "", /: 3\/3 voters healthy/);
+  assert.match(result.below ?? "", /^3\/3 voters healthy/m);
 });
 
 Deno.test("clusterStatus() fails when the local agent refuses", async () => {
@@ -121,7 +121,7 @@ Deno.test("clusterStatus() of a node without a cluster is one row", async () => 
   const cluster = createFakeCluster({ [first]: { kind: "up", status } });
   const { result } = await cluster.finish(print("table", clusterStatus(cluster, deadlineMs)));
   assert.equal(result.code, exitCodes.ok);
-  assert.match(result.stdout, /\(1 rows\)\nn=0 q=0 k=0\n/);
+  assert.match(result.stdout, /\(1 rows\)\n192\.168\.0\.109:8801: /);
 });
 
 Deno.test("clusterStatus() takes the quorum from the leader with the highest term", async () => {

@@ -13,6 +13,7 @@ import "./health_event_cases.ts";
 import "./inheritance_cases.ts";
 import "./link_cases.ts";
 import "./maintenance_cases.ts";
+import "./message_cases.ts";
 import "./operator_cases.ts";
 import "./pair_cases.ts";
 import "./power_cases.ts";

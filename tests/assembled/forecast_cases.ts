@@ -23,3 +23,27 @@ clusterTest("the status names a missing clone library until it is back", async (
   assert.doesNotMatch((await primary.run("status")).stdout, /could (not )?be rebuilt/);
   await replica.xenon("mysql start");
 });
+
+clusterTest("a warning about rebuilds ends within seconds of its cause", async (cluster) => {
+  const { replica, other } = cluster;
+  const library = `${replica.host.root}/mysql_clone.so`;
+  const endsSoon = async () => {
+    Deno.writeTextFileSync(library, "");
+    await pause(6_000);
+    assert.equal((await replica.status())?.backup.rebuildProblems, undefined);
+  };
+  const appears = () => {
+    Deno.removeSync(library);
+    return replica.waitForStatus(({ backup }) => backup.rebuildProblems);
+  };
+  await appears();
+  await endsSoon();
+
+  await appears();
+  const rebuild = other.run("mysql rebuildme --yes");
+  await other.waitForStatus(({ backup }) => backup.state !== "NONE");
+  await endsSoon();
+  assert.notEqual((await other.status())?.backup.state, "NONE");
+  await other.xenon("jobs cancel");
+  await rebuild;
+});

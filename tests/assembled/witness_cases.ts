@@ -154,7 +154,7 @@ witnessTest("advice: the outdated former primary returns first", async (cluster)
   replica.host.losePower();
   await witness.waitForStatus(({ leader }) => leader === "");
   const started = primary.startAgent();
-  await primary.waitForStatus(({ sentence }) => sentence.includes("once a new leader is known"));
+  await primary.waitForStatus(({ sentence }) => sentence.includes("comparison with its successor"));
   const { stdout } = await primary.run("why");
   assert.match(stdout, /only 1 available; db1 is reachable, but cannot vote/);
   assert.match(stdout, /"xenon mysql start".* rebuild/);

@@ -230,7 +230,9 @@ function commonCause({ node, reasons: [reason], pendingRequest }: Lost): string 
     case "virtual_ip_unreachable":
       return `clients could not reach ${node} at the virtual IP, and a switchover failed`;
     case "quorum_silent":
-      return `${node} lost contact with the majority`;
+      return pendingRequest === "leave"
+        ? `${node} was being stopped, and too few other members were left for a switchover`
+        : `${node} lost contact with the majority`;
     case "handed_over": {
       const why = { ...plannedSwitchovers, ...automaticSwitchovers }[pendingRequest ?? ""];
       const suffix = why === undefined ? "" : ` because ${why}`;

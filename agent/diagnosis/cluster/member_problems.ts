@@ -58,7 +58,7 @@ const rebuild = remedy(
 export const endPause = remedy("bring back the last primary, or allow a failover", commands.resume);
 
 const awaitLeader =
-  "it was the primary, so the agent keeps MySQL stopped until there is a new one, " +
+  "it was the primary, so the agent keeps MySQL stopped until it hears from a successor, " +
   "for up to 10 minutes, to rewind unacknowledged transactions. After a start without that rewind, it may need a rebuild";
 
 const waitForJob = symptom("server_unavailable", ["warn", "Job running"], "wait for its job");

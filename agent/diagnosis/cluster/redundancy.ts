@@ -13,8 +13,8 @@ export function fullCount({ reduced, quorum }: NodeStatus): number {
 
 /** The numbers that the core calls n, q and k, in words. */
 export function describeQuorum({ n, q, k }: Pick<NodeStatus["quorum"], "n" | "q" | "k">): string {
-  return `${plural(n, "voter")} (n); an election needs ${plural(q, "vote")} (q); ` +
-    `a commit waits for ${k === 0 ? "no replica" : plural(k, "replica")} (k)`;
+  return `${plural(n, "voter")}; an election needs ${plural(q, "vote")}; ` +
+    `a commit waits for ${k === 0 ? "no replica" : plural(k, "replica")}`;
 }
 
 /** Whether a voter has been removed for a replacement, which has no vote yet. */

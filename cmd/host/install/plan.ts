@@ -22,6 +22,7 @@ import {
 
 export const mysqlUnits = ["mysql.service", "mysqld.service"];
 const programMs = 300_000;
+const inUnit = "xenon.service (systemctl edit xenon)";
 
 interface Change {
   readonly path: string;
@@ -96,7 +97,7 @@ export class Plan implements Installation {
     unit: AgentUnit | null,
     { replaces }: { readonly replaces: boolean },
   ): Promise<Plan> {
-    if (unit?.isRoot) await requireSafeHome(unit.home, "xenon.service (systemctl edit xenon)");
+    if (unit?.isRoot) await requireSafeHome(unit.home, inUnit);
     const { command, source, needsCopy } = await chooseProgram(unit?.program ?? null);
     const [path] = command;
     const copies = source !== null && (needsCopy || replaces);
@@ -194,19 +195,23 @@ export class Plan implements Installation {
       // This fails until MySQL's package has created its user.
       await run(["systemd-tmpfiles", "--create", "xenon.conf"], { deadlineMs: programMs });
     }
-    if (this.#hasAgentUnit) await checkAgentUnit(this.command);
+    if (this.#hasAgentUnit) await checkAgentUnit(await readAgentUnit(), this.command);
     return failures;
   }
 }
 
 /** The unit may be the operator's, and lacks this shell's variables, on which the program may depend. */
-async function checkAgentUnit(command: readonly string[]): Promise<void> {
-  const unit = await readAgentUnit();
+export async function checkAgentUnit(
+  unit: Pick<AgentUnit, "program" | "isRoot" | "home"> | null,
+  command: readonly string[],
+): Promise<void> {
   if (!unit?.program || !unit.isRoot) return;
   await requireOnlyRoot(
     unit.program,
     `set ExecStart of xenon.service to ${command.join(" ")} agent`,
   );
+  // systemd reads the drop-ins only once the unit exists.
+  await requireSafeHome(unit.home, inUnit);
   const home = unit.home === null ? [] : [`XENON_HOME=${unit.home}`];
   const env = ["env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", ...home];
   const result = await run([...env, ...command, "version"], { deadlineMs: programMs });

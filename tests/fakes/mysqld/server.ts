@@ -42,6 +42,7 @@ export class FakeServer {
     { readonly session: Session; readonly end: () => void }
   >();
   readonly counters = { Com_kill: 0, Com_replica_stop: 0 };
+  replicaStarts = 0;
   /** Replicas that connect fail until a rotation or a restart. */
   isBinlogDamaged = false;
   /** When this run loaded the dump of dump.ts, in seconds. */

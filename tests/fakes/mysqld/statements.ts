@@ -133,6 +133,10 @@ function changeSource({ server }: Session, options: string, name: string): void 
 function startReplica({ server }: Session, thread: string, name: string): void {
   const channel = server.channels.get(name);
   if (channel === undefined) throw new ServerError(1200, "The server is not a replica");
+  server.replicaStarts++;
+  if (server.variables.get("innodb_force_recovery") !== "0") {
+    throw new ServerError(1881, "Operation not allowed when innodb_force_recovery > 0");
+  }
   if (thread !== "SQL") channel.startReceiver();
   if (thread !== "IO") channel.startApplier();
 }

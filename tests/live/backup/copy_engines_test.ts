@@ -72,7 +72,8 @@ const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     await using _inserts = insertInto(primary, ["audit", "`é-csv`"]);
     const named = /rows of shop\.é-csv \(CSV\), shop\.audit \(ARCHIVE\) are not copied/;
     const discarding = refusal(await replica.xenon([...rebuildme, "--discard-old"]));
-    assert.match(discarding, /nothing was changed.*omit --discard-old/);
+    assert.match(discarding, /nothing was changed/);
+    assert.match(discarding, /omit --discard-old/);
     const backups = `${copies.cluster.directory}/backups`;
     assert.match(
       refusal(await replica.xenon(["mysql", "backup", "--to", backups, "--method=xtrabackup"])),

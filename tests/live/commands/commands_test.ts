@@ -65,7 +65,7 @@ async function showsCluster(cluster: Cluster, leader: ClusterNode): Promise<void
   await well("cluster status --wait");
   await well("cluster status --wait-primary");
   const table = await well("cluster status");
-  assert.match(table, /\(3 rows\)\nn=3 q=2 k=1: 3\/3 voters healthy/);
+  assert.match(table, /\(3 rows\)\n3\/3 voters healthy/);
   for (const { id } of cluster.nodes) assert.ok(table.includes(`| ${id} `), table);
   assert.match(await well("cluster status -o yaml"), /^status:\n {2}- id: "127/);
   const exact = JSON.parse(await well("cluster status json"));

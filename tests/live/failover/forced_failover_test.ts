@@ -73,10 +73,8 @@ async function goOn({ burned, led, last }: Cast): Promise<void> {
   assert.match(unnamed.stderrTail, /without a terminal/);
   const done = await last.xenon([...words, "--cluster", uuid.slice(0, 8)]);
   assert.ok(succeeded(done), describeResult(done));
-  assert.match(
-    done.stdoutTail,
-    naming(last.id, "(n=1, q=1, k=0)"),
-  );
+  assert.match(done.stdoutTail, naming(last.id));
+  assert.match(done.stdoutTail, naming("1 voter;", "no replica"));
   await last.sql(`INSERT INTO ${tableName} VALUES (${lostNumber + 1})`);
   const status = await last.status();
   assert.deepEqual(status?.members, [last.id]);

@@ -55,9 +55,9 @@ Deno.test(
     await t.step("the refusal names --discard-old, which rebuilds the member", async () => {
       await leaveFree(absent, () => 530 * 2 ** 20);
       const refused = await absent.xenon(["mysql", "rebuildme"]);
-      const [, advice = ""] = /"xenon (mysql rebuildme --discard-old)"/.exec(refused.stdoutTail) ??
+      const [, advice = ""] = /"xenon (mysql rebuildme --discard-old)"/.exec(refused.stderrTail) ??
         [];
-      assert.notEqual(advice, "", refused.stdoutTail);
+      assert.notEqual(advice, "", refused.stderrTail);
       const output = await absent.xenonOk(...advice.split(" "));
       // deno-lint-ignore xenon/no-prose-pattern -- only the output shows the order of these steps
       assert.ok(output.includes(`Deleted the old data\nCopying data from ${replica.id}`), output);

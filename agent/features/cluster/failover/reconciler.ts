@@ -4,6 +4,7 @@
  */
 import { enoughNoopCommits, purposeUuid } from "../../../../mysql/sql/empty_transaction.ts";
 import { applierMayResume, type ServerFacts, unapplied } from "../../../../mysql/facts/facts.ts";
+import { refusesWrites } from "../../../../mysql/eligibility.ts";
 import { databaseCauseOf } from "../../../../mysql/client/client_error.ts";
 import { cannotOpenLibrary } from "../../../../mysql/plans/statements.ts";
 import type { Statement } from "../../../../mysql/plans/plan.ts";
@@ -43,6 +44,8 @@ const raisesMax = 8;
 const resumeMs = 10_000;
 /** The retry interval for a plugin without its library. Each attempt turns super_read_only off. */
 const reinstallMs = 30_000;
+/** Enough rounds to change a replica's source. A server that refuses writes then gets one per `resumeMs`. */
+const quickRoundsMax = 5;
 
 export interface ReconcilerOptions extends
   Pick<
@@ -84,6 +87,8 @@ export class Reconciler {
   #resumedAt = -Infinity;
   #passed = { gtid: "", at: -Infinity };
   #libraryMissing: { readonly run: string; readonly at: number } | null = null;
+  /** The rounds in which a server that refuses writes has not reached its goal. */
+  #unsettled = { goal: "", rounds: 0, at: -Infinity };
   #lastBlocker = "";
   #lastRepair = "";
   #uncorrected = "";
@@ -149,6 +154,9 @@ export class Reconciler {
     if (missing?.run === run && this.#options.clock.now() - missing.at < reinstallMs) {
       return this.#lastBlocker;
     }
+    if (refusesWrites(facts) && !this.#mayRetry(JSON.stringify([run, following]))) {
+      return this.#lastBlocker;
+    }
     if (run !== this.#prepared) {
       await this.#options.safeStart?.beforePreparation(facts);
       if (this.#options.interpreter.busy || this.#options.state().role !== "follower") return null;
@@ -160,6 +168,15 @@ export class Reconciler {
     if (await this.#options.applier.observe(facts)) return null;
     if (this.#options.interpreter.busy || this.#options.state().role !== "follower") return null;
     return await this.#reconcileReplica(view, facts);
+  }
+
+  /** Its receiver may still be able to acknowledge, so a new source is tried at once. */
+  #mayRetry(goal: string): boolean {
+    const now = this.#options.clock.now();
+    const rounds = this.#unsettled.goal === goal ? this.#unsettled.rounds : 0;
+    if (rounds >= quickRoundsMax && now - this.#unsettled.at < resumeMs) return false;
+    this.#unsettled = { goal, rounds: rounds + 1, at: now };
+    return true;
   }
 
   /** In any role, because an applier also commits without a leader. False if it failed. */
@@ -226,6 +243,7 @@ export class Reconciler {
     const request = { source, tls, acknowledge, replica, replicas: all, replaceRelayLog, ...may };
     const { settled, reason, corrected } = await database.follow(request, facts);
     this.#reportRepair(corrected);
+    if (settled) this.#unsettled.rounds = 0;
     if (settled && source !== null && !acknowledge) this.#held.runsQuietly(view, facts);
     return reason;
   }

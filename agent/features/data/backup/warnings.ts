@@ -124,8 +124,8 @@ function ofContents(
     [
       "backup_partial",
       excluded.length > 0 &&
-      `the newest backup lacks the rows of ${abbreviateNames(excluded)}: convert each with ` +
-        "ALTER TABLE ... ENGINE=InnoDB, and run: xenon backup now",
+      `the newest backup lacks the rows of ${abbreviateNames(excluded)}: once each is converted ` +
+        "(ALTER TABLE ... ENGINE=InnoDB), run: xenon backup now",
     ],
     [
       "archive_gap",

@@ -18,6 +18,8 @@ import { toolProblems } from "../copies/xtrabackup_method.ts";
 import { rebuildOptions } from "./service.ts";
 
 const intervalMs = 20_000;
+/** A warning should end soon after the operator has followed its advice. */
+const repeatMs = 5_000;
 const call = { params: {}, deadlineMs: 15_000 } as const;
 /** For what starts a process or lists directories. Frequent failed ssh logins could get a donor banned. */
 const reusedMs = 300_000;
@@ -31,10 +33,15 @@ export class RebuildForecast implements Disposable {
   readonly #task: Periodic;
   readonly #reused = new Map<string, { readonly at: number; readonly result: Promise<unknown> }>();
   #hasFailed = false;
+  #donorProblems: readonly string[] = [];
 
   constructor(context: AgentContext) {
     this.#context = context;
-    this.#task = new Periodic({ clock: context.clock, run: () => this.#run(), intervalMs });
+    this.#task = new Periodic({
+      clock: context.clock,
+      run: () => this.#run(),
+      intervalMs: () => this.problems.length > 0 ? repeatMs : intervalMs,
+    });
     if (!context.protocol.witness) this.#task.start();
   }
 
@@ -71,9 +78,15 @@ export class RebuildForecast implements Disposable {
     const cluster = await host.cluster(null);
     const { leader, members } = cluster;
     if (leader === null) return [];
-    if (members.some(({ status }) => status && status.backup !== "NONE")) return this.problems;
+    // A running copy is a passing obstacle, so problems can only end during it.
+    const isCopying = members.some(({ status }) => status && status.backup !== "NONE");
+    if (isCopying && this.problems.length === 0) return [];
+    const idle = members.map((member) => ({
+      ...member,
+      status: member.status && { ...member.status, backup: "NONE" },
+    }));
     const found = await this.#reuse("locations", () => findLocations(options), this.#keptMs);
-    return await forecastRebuild(
+    const problems = await forecastRebuild(
       {
         ...options,
         host: {
@@ -91,12 +104,13 @@ export class RebuildForecast implements Disposable {
           check: (request) =>
             method.name === "clone"
               ? this.#checkClone(request, leader.id)
-              : this.#checkXtrabackup(request, method),
+              : this.#checkXtrabackup(request, method, isCopying),
         })),
       },
-      { cluster, found },
+      { cluster: { ...cluster, members: idle }, found },
       control,
     );
+    return problems.filter((problem) => !isCopying || this.problems.includes(problem));
   }
 
   /** The method's own check loads the plugin, and has the primary create an account. */
@@ -127,14 +141,20 @@ export class RebuildForecast implements Disposable {
     ];
   }
 
-  async #checkXtrabackup(request: CopyRequest, method: CopyMethod): Promise<readonly string[]> {
+  async #checkXtrabackup(
+    request: CopyRequest,
+    method: CopyMethod,
+    isCopying: boolean,
+  ): Promise<readonly string[]> {
     const { config, self } = this.#context;
     const { id, version } = request.donor;
     const key = JSON.stringify([id, version, config.backup]);
     const checkTool = () => toolProblems(xtrabackupOptions(this.#context), request);
     const own = await this.#reuse(`tool ${key}`, checkTool, this.#keptMs);
     if (own.length > 0 || id === self) return own;
-    return await this.#reuse(key, () => method.check(request, control));
+    // A donor that is streaming would report that, and the result would be reused.
+    if (isCopying) return this.#donorProblems;
+    return this.#donorProblems = await this.#reuse(key, () => method.check(request, control));
   }
 
   /** A result is reused until it is too old, or mysqld has restarted. */

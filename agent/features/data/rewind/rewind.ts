@@ -63,9 +63,10 @@ const answerMsMin = 300;
 /** In a minority the server is useful only for stale reads, which wait at most this long. */
 const aloneMsMax = 600_000;
 
+/** It stays in the status during the rewind, when the successor is known. */
 const waiting =
-  "it was the primary and starts once a new leader is known, so that unacknowledged transactions can be " +
-  'rewound first ("xenon mysql start" starts it at once, without a rewind, so it may then need a rebuild)';
+  "it was the primary and starts after a comparison with its successor, so that unacknowledged " +
+  'transactions can be rewound first ("xenon mysql start" starts it at once, without a rewind, so it may then need a rebuild)';
 
 const unchecked = "an operator disabled the semi-sync check here, so clients may have " +
   "seen the transactions committed";

@@ -198,7 +198,10 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
       });
     },
   });
-  assert.match(await rewind.startBlocker(false) ?? "", /starts once a new leader is known/);
+  assert.match(
+    await rewind.startBlocker(false) ?? "",
+    /starts after a comparison with its successor/,
+  );
   assert.equal(await rewind.startBlocker(true), null, "an operator who starts it waits for nobody");
   state = stateOf({ leader: { term: 4, writable: true } });
   assert.equal(await rewind.startBlocker(false), null);

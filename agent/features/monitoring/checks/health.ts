@@ -1,5 +1,6 @@
 /** The health warnings of one node: the current findings of all checks that its agent evaluates. */
 import { checkAcknowledgers } from "../../../diagnosis/checks/members.ts";
+import { refusesWrites } from "../../../../mysql/eligibility.ts";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { isApplierHeld, isReceiverHeld } from "../../../../mysql/replication/operator_holds.ts";
 import type { Server } from "../../../ports.ts";
@@ -89,8 +90,9 @@ export class Health {
     const { protocol, clock } = this.#options;
     const state = this.#options.state();
     const now = clock.now();
+    // For a server that refuses writes, `checkServer` reports the cause.
     const replicates = state.role === "follower" && state.leader !== null &&
-      state.following !== null && !isHeld(facts);
+      state.following !== null && !isHeld(facts) && !refusesWrites(facts);
     // The agent installs the plugins when the server first needs them.
     const lacksPlugin = !facts.semiSyncSource.installed || !facts.semiSyncReplica.installed;
     const data = [...checkData(protocol, state, facts.purged)];
