@@ -15,7 +15,7 @@ import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
 import { routineKinds } from "../agent/operations/routine_jobs.ts";
 import { formatBytes, formatSeconds } from "../lib/units.ts";
-import { readJobToEnd } from "../agent/operations/job_pages.ts";
+import { failureOf, isProblem, readJobToEnd } from "../agent/operations/job_pages.ts";
 import { jobNames } from "../agent/schemas/backup.ts";
 
 /** The agent writes the job's journal before it responds. */
@@ -24,9 +24,6 @@ const submitMs = 10_000;
 const outageMsMax = 30_000;
 
 const numberMax = 1_000_000_000;
-/** Begins each line with a reason for a job's refusal. The job's message ends with all of them. */
-const problemPrefix = "problem: ";
-const problemLengthMax = 800;
 
 export const jobsCommand = group({
   name: "jobs",
@@ -170,11 +167,6 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
   }
 }
 
-/** A line that an error would shorten stays in the job's output. */
-function isProblem(line: string): boolean {
-  return line.startsWith(problemPrefix) && line.length <= problemLengthMax;
-}
-
 /** Drops the problems and the last line of a failed job, because the error has them. */
 function linesToShow(
   { job, from, lines, details = [] }: JobPage,
@@ -196,13 +188,6 @@ function outcomeOf(job: JobSummary, problems: readonly string[], names: MemberNa
   const message = `Job ${job.number} (${job.kind}) ${how}: ${names.inText(reason)}`;
   const shown = details.map((line) => names.inText(line));
   return explain(new CommandError(message, { next: nextStep(job), details: shown }));
-}
-
-/** Several problems get a line each, instead of their place in the message. */
-function failureOf(message: string, problems: readonly string[]) {
-  if (problems.length < 2) return { reason: message, details: [] };
-  const start = message.indexOf(`: ${problems[0]!.slice(problemPrefix.length, 100)}`);
-  return { reason: start < 0 ? message : message.slice(0, start), details: problems };
 }
 
 function nextStep({ kind, state, step }: JobSummary): string {

@@ -60,7 +60,8 @@ repair_cache() {
   runtime_is_good || unpack "$runtime" "$runtime_sum" 755 0 "$runtime_size"
   "$runtime" --version >/dev/null 2>&1 || {
     [ "$(uname -m)" != "$machine" ] ||
-      die "Cannot execute \"$runtime\", which needs glibc and a mount without noexec: set XENON_HOME to another directory"
+      die "Cannot execute \"$runtime\", which needs glibc and a mount without noexec:" \
+        "set XENON_HOME to another directory"
     rm -f -- "$runtime"
     die "This file is for $machine, but this host is $(uname -m): use the file for that CPU"
   }

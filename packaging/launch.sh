@@ -40,7 +40,8 @@ is_private() {
 is_private "$cache" || {
   cache=$default_cache-$user
   [ -z "${XENON_HOME:-}" ] ||
-    echo "xenon: Using \"$cache\" instead of XENON_HOME, because \"$XENON_HOME\" is not a directory that only this user or root can write to" >&2
+    echo "xenon: Using \"$cache\" instead of XENON_HOME, because \"$XENON_HOME\" is not" \
+      "a directory that only this user or root can write to" >&2
   is_private "$cache" ||
     die "Cannot use \"$cache\" because another user can write to it: remove it, or set XENON_HOME to another directory"
 }

@@ -24,7 +24,8 @@ for (const name of ["launch.sh", "npm_bin.sh"]) {
       script("bin/xenon", launcher.replace("@FIND@", `runtime=${root}/${runtime}`));
       script("bin/id", `#!/bin/sh\necho ${user}`);
       script(runtime, '#!/bin/sh\necho "$DENO_DIR"');
-      const [home, fallback] = [`${root}/home`, `${root}/xenon-${user}`];
+      const home = `${root}/home`;
+      const fallback = `${root}/xenon-${user}`;
       assert.equal((await start(home)).stderrTail, "");
 
       Deno.chmodSync(home, 0o777);

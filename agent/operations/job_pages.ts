@@ -9,6 +9,9 @@ import {
 } from "../transport/rpc/calls.ts";
 
 const pollMs = 250;
+/** Begins each line with a reason for a job's refusal. The job's message ends with all of them. */
+const problemPrefix = "problem: ";
+const problemLengthMax = 800;
 
 export interface FollowedJob {
   readonly node: string;
@@ -58,4 +61,17 @@ export function requireDone(result: CallResult<JobSummary>): string {
   if ("failed" in result) throw new Error(result.failed.message);
   if (result.ok.state !== "done") throw new Error(result.ok.message);
   return result.ok.message;
+}
+
+/** A line that an error would shorten stays in the job's output. */
+export function isProblem(line: string): boolean {
+  return line.startsWith(problemPrefix) && line.length <= problemLengthMax;
+}
+
+/** Several problems get a line each, instead of their place in the message. */
+export function failureOf(message: string, problems: readonly string[]) {
+  if (problems.length < 2) return { reason: message, details: [] };
+  // deno-lint-ignore xenon/no-decision-on-message -- it only avoids printing the problems twice
+  const start = message.indexOf(`: ${problems[0]!.slice(problemPrefix.length, 100)}`);
+  return { reason: start < 0 ? message : message.slice(0, start), details: problems };
 }

@@ -1,6 +1,7 @@
 /** Compares a joining server's data with the cluster's, and runs the copy and its dry run. */
 import { chooseDonor } from "../../backup/physical/donor.ts";
 import { callEach } from "../../agent/transport/rpc/calls.ts";
+import { failureOf, isProblem } from "../../agent/operations/job_pages.ts";
 import { encodeSubmitParams } from "../../agent/schemas/jobs.ts";
 import { gtidPositions, position } from "../../agent/schemas/positions.ts";
 import type { NodeReplication } from "../../agent/schemas/replication.ts";
@@ -99,16 +100,21 @@ export async function copyData(host: Copying, members: Gathered, after: number):
   const number = earlier?.state === "running" ? earlier.number : await submit(host, members, false);
   const failure = await follow(host, number, { quiet: false });
   if (failure === null) return;
-  throw new Refusal(`This host has not joined yet, because the copy of the data ${failure}`, {
-    next: `see xenon jobs follow ${number}, and repeat xenon join`,
-  });
+  throw new Refusal(
+    `This host has not joined yet, because the copy of the data ${failure.reason}`,
+    {
+      details: failure.details,
+      next: `see xenon jobs follow ${number}, and repeat xenon join`,
+    },
+  );
 }
 
 /** Throws if the rebuild would be refused. */
 export async function checkCopy(host: Copying, members: Gathered): Promise<void> {
   const failure = await follow(host, await submit(host, members, true), { quiet: true });
   if (failure === null) return;
-  throw new Refusal(`The check before the copy of the data ${failure}`, {
+  throw new Refusal(`The check before the copy of the data ${failure.reason}`, {
+    details: failure.details,
     next: "correct that, and repeat xenon join, whose option for --force is --discard-data",
   });
 }
@@ -135,5 +141,11 @@ async function follow(host: Copying, number: number, how: { readonly quiet: bool
   await host.operator.followJob(number, how);
   const job = (await listJobs(host)).find((candidate) => candidate.number === number);
   if (job?.state === "done") return null;
-  return job?.state === "running" ? "is still running" : `failed: ${job?.message}`;
+  if (job?.state === "running") return { reason: "is still running", details: [] };
+  const { lines } = await askJobs(host.cluster, {
+    method: "jobs.read",
+    params: { number, from: 0 },
+    deadlineMs: host.limits.callMs,
+  });
+  return failureOf(`failed: ${job?.message}`, lines.filter(isProblem));
 }

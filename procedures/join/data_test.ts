@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
+import { encodeKeys } from "../../agent/schemas/released_keys.ts";
 import type { NodeReplication } from "../../agent/schemas/replication.ts";
 import type { NodeStatus } from "../../agent/schemas/status.ts";
 import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
-import { compareData, copyData } from "./data.ts";
+import { checkCopy, compareData, copyData } from "./data.ts";
 
 const [theirs, ours] = ["1", "2"].map((digit) => `${digit.repeat(8)}-0000-0000-0000-000000000000`);
 
@@ -88,4 +89,29 @@ Deno.test("a server in replication is compared at a member's address, even witho
     assert.equal(kindOf(`${theirs}:1-4`), "usable");
     assert.equal(kindOf(`${theirs}:1-9,${ours}:1`), "foreign");
   }
+});
+
+Deno.test("checkCopy() gives each problem of a refusal its own line", async () => {
+  const lines = ["Donor: b:1", "problem: a: do b", "problem: c"];
+  const job = { number: 7, state: "failed", message: "Cannot rebuild: a: do b; c" };
+  const summary = { ...job, kind: "rebuild", step: "", word: "NONE", progress: null };
+  const encoded = encodeKeys({ ...summary, startedAt: "", endedAt: "" });
+  const answers: Readonly<Record<string, unknown>> = {
+    "jobs.submit": { number: 7 },
+    "jobs.list": { jobs: [encoded] },
+    "jobs.read": { job: encoded, from: 0, lines },
+  };
+  const host = {
+    cluster: {
+      local: "a:1",
+      call: (_: string, { method }: { method: string }) => Promise.resolve({ ok: answers[method] }),
+    },
+    limits: { callMs: 1_000 },
+    operator: { followJob: () => Promise.resolve() },
+    request: {},
+  } as unknown as Parameters<typeof checkCopy>[0];
+  await assert.rejects(checkCopy(host, { nodes: [], view: statusOf(guideNodes[0]!) }), {
+    message: /failed: Cannot rebuild$/,
+    details: lines.slice(1),
+  });
 });
