@@ -181,9 +181,12 @@ Deno.test("followJob() prints each problem of a refusal once", async () => {
     assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), lines);
     return stderr.replace(/; next: .*\n/, "");
   };
-  const failed = `xenon: Job 7 (rebuild) failed: ${summary}`;
-  assert.equal(await refusal("a: do b"), `${failed}: a: do b`);
-  assert.equal(await refusal("a: do b", "c; d"), `problem: a: do b\nproblem: c; d\n${failed}`);
+  const failed = "xenon: Job 7 (rebuild) failed";
+  assert.equal(await refusal("a: do b"), `${failed}: ${summary}: a: do b`);
+  assert.equal(
+    await refusal("a: do b", "c; d"),
+    `problem: a: do b\nproblem: c; d\n${failed}: nothing was changed, for the reasons above`,
+  );
 });
 
 Deno.test("followJob() detaches on Ctrl-C and shows how to reattach", async () => {

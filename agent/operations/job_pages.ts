@@ -68,10 +68,8 @@ export function isProblem(line: string): boolean {
   return line.startsWith(problemPrefix) && line.length <= problemLengthMax;
 }
 
-/** Several problems get a line each, instead of their place in the message. */
+/** Several problems get a line each, instead of the message that has them all in one. */
 export function failureOf(message: string, problems: readonly string[]) {
-  if (problems.length < 2) return { reason: message, details: [] };
-  // deno-lint-ignore xenon/no-decision-on-message -- it only avoids printing the problems twice
-  const start = message.indexOf(`: ${problems[0]!.slice(problemPrefix.length, 100)}`);
-  return { reason: start < 0 ? message : message.slice(0, start), details: problems };
+  const reason = problems.length < 2 ? message : "nothing was changed, for the reasons above";
+  return { reason, details: problems.length < 2 ? [] : problems };
 }

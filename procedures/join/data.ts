@@ -147,5 +147,6 @@ async function follow(host: Copying, number: number, how: { readonly quiet: bool
     params: { number, from: 0 },
     deadlineMs: host.limits.callMs,
   });
-  return failureOf(`failed: ${job?.message}`, lines.filter(isProblem));
+  const { reason, details } = failureOf(job?.message ?? "", lines.filter(isProblem));
+  return { reason: `failed: ${reason}`, details };
 }

@@ -111,7 +111,7 @@ Deno.test("checkCopy() gives each problem of a refusal its own line", async () =
     request: {},
   } as unknown as Parameters<typeof checkCopy>[0];
   await assert.rejects(checkCopy(host, { nodes: [], view: statusOf(guideNodes[0]!) }), {
-    message: /failed: Cannot rebuild$/,
+    message: /failed: .* reasons above$/,
     details: lines.slice(1),
   });
 });
