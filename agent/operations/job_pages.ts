@@ -9,6 +9,9 @@ import {
 } from "../transport/rpc/calls.ts";
 
 const pollMs = 250;
+/** Begins each line with a reason for a job's refusal. The job's message ends with all of them. */
+const problemPrefix = "problem: ";
+const problemLengthMax = 800;
 
 export interface FollowedJob {
   readonly node: string;
@@ -58,4 +61,15 @@ export function requireDone(result: CallResult<JobSummary>): string {
   if ("failed" in result) throw new Error(result.failed.message);
   if (result.ok.state !== "done") throw new Error(result.ok.message);
   return result.ok.message;
+}
+
+/** A line that an error would shorten stays in the job's output. */
+export function isProblem(line: string): boolean {
+  return line.startsWith(problemPrefix) && line.length <= problemLengthMax;
+}
+
+/** Several problems get a line each, instead of the message that has them all in one. */
+export function failureOf(message: string, problems: readonly string[]) {
+  const reason = problems.length < 2 ? message : "nothing was changed, for the reasons above";
+  return { reason, details: problems.length < 2 ? [] : problems };
 }
