@@ -357,7 +357,7 @@ export class Node implements RunningNode {
       ...this.#parts.reach.observe(view),
       healthWarning: health.heartbeatWarning,
       suspect: suspicion.current !== null || tables.isDeciding || exits.length > 0,
-      startedEmpty: lacksRows(suspicion.current),
+      startedEmpty: lacksRows(tables.suspicion),
       crashing: exits.length > 0,
       unmanagedAcknowledger: health.warnings.some(({ name }) => name === "outsider_acknowledges"),
     });

@@ -29,6 +29,9 @@ export interface Servers<Target = ComparedTarget> {
 /** DDL has changed the table since it was described. */
 export class TableChanged extends Error {}
 
+/** The target lacks the table, or has it with another definition. */
+export class OtherDefinition extends Error {}
+
 /** How long the table may stay locked while the target catches up. */
 const lagMs = 500;
 /** A query has its own lock by then, under which the engine may accept new rows. */
@@ -84,7 +87,9 @@ export function isEqual(servers: Servers, table: Table, range: KeyRange): Promis
     const own = await reader.describe(table);
     if (own?.definition.layout !== table.definition.layout) {
       if (!await lock.release()) return null;
-      throw new Error(`${tableLabel(table)} has other columns or keys than on the source`);
+      throw new OtherDefinition(
+        `${tableLabel(table)} has other columns or keys than on the source`,
+      );
     }
     const both = Promise.all(
       [await source.reader(), reader].map((server) => server.checksum(table, range)),

@@ -20,6 +20,7 @@ import {
   copyRange,
   hasEqualCount,
   isEqual,
+  OtherDefinition,
   type Servers,
   TableChanged,
 } from "./ranges.ts";
@@ -91,7 +92,12 @@ export async function findDifference(servers: Servers): Promise<TableName | null
       }
       return false;
     };
-    if (await unlessChanged(differs())) return name;
+    try {
+      if (await unlessChanged(differs())) return name;
+    } catch (error) {
+      if (error instanceof OtherDefinition) return name;
+      throw error;
+    }
   }
   return null;
 }

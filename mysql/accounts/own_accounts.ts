@@ -13,6 +13,12 @@ export interface Grant {
 
 export const grantAll: Grant = { privileges: "ALL ON *.*", grantOption: true };
 
+export interface ExistingAccounts {
+  readonly version: Version;
+  /** `native`: it uses mysql_native_password. */
+  readonly rows: readonly { readonly user: string; readonly native: boolean }[];
+}
+
 export interface OwnAccounts {
   readonly users: readonly string[];
   readonly host: string;
@@ -24,22 +30,32 @@ export interface OwnAccounts {
   /** By default an existing account keeps its requirement. */
   readonly tls?: "NONE" | "SSL";
   /** Needed if the statements are logged, and the accounts may exist. */
-  readonly version?: Version;
+  readonly existing?: ExistingAccounts;
   /** Names the accounts in messages, as in "the clone account". */
   readonly what: string;
 }
 
 export type CreationOptions = Partial<Pick<Statement, "deadline" | "connection" | "mayFail">>;
 
-/** A well-formed hash that no password has. */
-const noPassword = `WITH 'caching_sha2_password' AS '$A$005$${"x".repeat(63)}'`;
+/**
+ * A well-formed hash that no password has. Null unless the server would log the password in clear text
+ * in place of its hash, which also stops a replica that lacks the account.
+ */
+function placeholderFor(user: string, existing: ExistingAccounts | undefined): string | null {
+  const logs = "the password of a skipped CREATE USER in the binary log";
+  const row = existing?.rows.find((row) => row.user === user);
+  if (existing === undefined || row === undefined || !has(existing.version, logs)) return null;
+  return row.native
+    ? `WITH 'mysql_native_password' AS '*${"0".repeat(40)}'`
+    : `WITH 'caching_sha2_password' AS '$A$005$${"x".repeat(63)}'`;
+}
 
 /**
  * Creates the accounts, or brings existing ones to the same state, so the statements can be repeated.
  * A new account is unlocked last, so that nothing logs in before it has its privileges.
  */
 export function createOwnAccounts(
-  { users, host, credentials, grants, tls, version, what }: OwnAccounts,
+  { users, host, credentials, grants, tls, existing, what }: OwnAccounts,
   options: CreationOptions = {},
 ): readonly Statement[] {
   if (users.length === 0) return [];
@@ -49,15 +65,14 @@ export function createOwnAccounts(
     : `AS ${credentials.stored}`;
   const plugin = credentials.plugin === undefined ? "" : `WITH ${quoteString(credentials.plugin)} `;
   const requirement = tls === undefined ? "" : ` REQUIRE ${tls}`;
-  const define = (identified: string) => {
-    const accounts = names.map((name) => `${name} IDENTIFIED ${identified}`).join(", ");
-    return `${accounts}${requirement} ${exemptFromPolicy}`;
+  const define = (identify: (user: string) => string) => {
+    const accounts = users.map((user) =>
+      `${quoteAccount(user, host)} IDENTIFIED ${identify(user)}`
+    );
+    return `${accounts.join(", ")}${requirement} ${exemptFromPolicy}`;
   };
-  const definition = define(plugin + method);
-  // It would be logged in clear text in place of the hash, and stop a replica that lacks the account.
-  const omitsPassword = version !== undefined &&
-    has(version, "the password of a skipped CREATE USER in the binary log");
-  const initial = omitsPassword ? define(noPassword) : definition;
+  const definition = define(() => plugin + method);
+  const initial = define((user) => placeholderFor(user, existing) ?? plugin + method);
   const hidden = { ...options, secret: true };
   return [
     statement(`CREATE USER IF NOT EXISTS ${initial} ACCOUNT LOCK`, `create ${what}`, hidden),

@@ -22,7 +22,7 @@ import {
   usableRow,
 } from "./replication_account.ts";
 import type { Version } from "../version.ts";
-import type { CreationOptions } from "./own_accounts.ts";
+import type { CreationOptions, ExistingAccounts } from "./own_accounts.ts";
 import type { Damage } from "./replica_guard.ts";
 import { disableBinaryLog } from "../plans/statements.ts";
 import type { Sessions } from "../client/sessions.ts";
@@ -233,7 +233,9 @@ export class ReplicaAccounts {
     const rows = accountRows(await work.query(accountsQuery(users), { deadlineMs }));
     const due = users.filter((user) => !isUsable(rows, user) || !this.#replicated.has(user));
     const { password } = this.#parts.replication;
-    await runner.run(createAccounts(due, password, facts.version, { deadline: "thread" }));
+    await runner.run(
+      createAccounts(due, password, { version: facts.version, rows }, { deadline: "thread" }),
+    );
     this.gave(facts.serverUuid, users);
     for (const user of users) this.#replicated.add(user);
   }
@@ -254,23 +256,27 @@ export class ReplicaAccounts {
     const { serverUuid, version } = request.facts;
     await this.#repairHere(runner, users, version);
     if (missingAcknowledgers(request.facts.semiSyncSource) !== null) return;
-    if (this.#unreplicated.length > 0) {
-      if (request.expectsLogin) return void (this.#makeAt = this.#parts.now() + postponeMs);
-      const options = { deadline: "acknowledged", connection: "marker", mayFail: true } as const;
-      await runner.run(this.#repairs(this.#unreplicated, users, version, options));
-      this.#unreplicated = [];
-    }
     const { sessions, statementMs, replication: { password } } = this.#parts;
     const deadlineMs = statementMs();
     const work = await sessions.get("work");
     const query = () => work.query(accountsQuery(users), { deadlineMs });
     const what = "look for replication accounts";
-    const rows = accountRows(await runner.guarded(work, { what, run: query }));
+    const readRows = async () => accountRows(await runner.guarded(work, { what, run: query }));
+    if (this.#unreplicated.length > 0) {
+      if (request.expectsLogin) return void (this.#makeAt = this.#parts.now() + postponeMs);
+      const options = { deadline: "acknowledged", connection: "marker", mayFail: true } as const;
+      const existing = { version, rows: await readRows() };
+      await runner.run(this.#repairs(this.#unreplicated, users, existing, options));
+      this.#unreplicated = [];
+    }
+    const rows = await readRows();
     const missing = users.filter((user) => !isUsable(rows, user));
     const options = { deadline: "acknowledged", connection: "marker" } as const;
-    await runner.run(createAccounts(missing, password, version, { ...options, mayFail: true }));
+    await runner.run(
+      createAccounts(missing, password, { version, rows }, { ...options, mayFail: true }),
+    );
     if (missing.length > 0) {
-      const made = accountRows(await runner.guarded(work, { what, run: query }));
+      const made = await readRows();
       const refused = missing.some((user) => !isUsable(made, user));
       // The rest of the reconciliation continues; the runner has logged a warning.
       if (refused) return void (this.#makeAt = this.#parts.now() + makeAgainMs);
@@ -302,7 +308,7 @@ export class ReplicaAccounts {
     version: Version,
   ): Promise<void> {
     const damaged = this.#damaged;
-    const repairs = this.#repairs(damaged, users, version, {
+    const repairs = this.#repairs(damaged, users, { version, rows: [] }, {
       deadline: "thread",
       connection: "marker",
     });
@@ -320,16 +326,23 @@ export class ReplicaAccounts {
   #repairs(
     damaged: readonly Damage[],
     users: readonly string[],
-    version: Version,
+    existing: ExistingAccounts,
     options: CreationOptions,
   ) {
     const { password, passwords } = this.#parts.replication;
     const among = (some: readonly Damage[]) =>
       users.filter((user) => some.some((damage) => damage.user === user));
+    const dropped = among(damaged.filter(({ drops }) => drops));
+    const rows = existing.rows.filter(({ user }) => !dropped.includes(user));
     return [
-      ...dropAccounts(among(damaged.filter(({ drops }) => drops)), options),
+      ...dropAccounts(dropped, options),
       // During a rotation, the first is the one that will remain.
-      ...createAccounts(among(damaged), passwords?.all[0] ?? password, version, options),
+      ...createAccounts(
+        among(damaged),
+        passwords?.all[0] ?? password,
+        { ...existing, rows },
+        options,
+      ),
     ];
   }
 }

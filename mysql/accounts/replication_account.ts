@@ -15,7 +15,7 @@ import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
 import type { Version } from "../version.ts";
 import { disableBinaryLog } from "../plans/statements.ts";
 import { exemptFromPolicy } from "./passwords.ts";
-import { createOwnAccounts, type CreationOptions } from "./own_accounts.ts";
+import { createOwnAccounts, type CreationOptions, type ExistingAccounts } from "./own_accounts.ts";
 
 /** One membership of a node; see `Replica` in raft/. */
 export interface ReplicaName {
@@ -134,7 +134,7 @@ export function usableRow(rows: readonly AccountRow[], user: string): AccountRow
 export function createAccounts(
   users: readonly string[],
   password: string,
-  version: Version,
+  existing: ExistingAccounts,
   options: CreationOptions = {},
 ): readonly Statement[] {
   return createOwnAccounts({
@@ -142,7 +142,7 @@ export function createAccounts(
     host: anyHost,
     credentials: { password },
     grants: [{ privileges: "REPLICATION SLAVE ON *.*" }],
-    version,
+    existing,
     what: `replication account ${users.join(", ")}`,
   }, options);
 }

@@ -36,8 +36,8 @@ Deno.test("isReplicationAccount() matches only the cluster's account names", () 
 });
 
 Deno.test("createAccounts() creates new accounts and makes existing ones usable", () => {
-  const version = requireVersion("8.4.2");
-  const statements = createAccounts(["repl_a", "repl_b"], "it's", version);
+  const existing = { version: requireVersion("8.4.2"), rows: [{ user: "repl_a", native: false }] };
+  const statements = createAccounts(["repl_a", "repl_b"], "it's", existing);
   const identified = "'repl_a'@'%' IDENTIFIED BY 'it''s', 'repl_b'@'%' IDENTIFIED BY 'it''s'";
   assert.deepEqual(statements.map(({ sql }) => sql), [
     `CREATE USER IF NOT EXISTS ${identified} ${exemptFromPolicy} ACCOUNT LOCK`,
@@ -45,12 +45,19 @@ Deno.test("createAccounts() creates new accounts and makes existing ones usable"
     `ALTER USER ${identified} ${exemptFromPolicy} ACCOUNT UNLOCK`,
   ]);
   assert.deepEqual(statements.map(({ secret }) => secret), [true, false, true]);
-  assert.deepEqual(createAccounts([], "it's", version), []);
+  assert.deepEqual(createAccounts([], "it's", existing), []);
 });
 
-Deno.test("createAccounts() gives MySQL 8.0 the password only in ALTER USER", () => {
-  const statements = createAccounts(["repl_a"], "hunter2", requireVersion("8.0.33"));
-  assert.deepEqual(statements.map(({ sql }) => sql.includes("hunter2")), [false, false, true]);
+Deno.test("createAccounts() gives MySQL 8.0 the password of an existing account only in ALTER USER", () => {
+  const rows = [{ user: "a", native: false }, { user: "b", native: true }];
+  const [create, , alter] = createAccounts(["a", "b", "c"], "pw", {
+    version: requireVersion("8.0.33"),
+    rows,
+  });
+  assert.match(create!.sql, /'a'@'%' IDENTIFIED WITH 'caching_sha2_password' AS '[^']{70}', /);
+  assert.match(create!.sql, /'b'@'%' IDENTIFIED WITH 'mysql_native_password' AS '[^']{41}', /);
+  assert.match(create!.sql, /'c'@'%' IDENTIFIED BY 'pw' /);
+  assert.equal(alter!.sql.split("IDENTIFIED BY 'pw'").length - 1, 3);
 });
 
 Deno.test("givePassword() retains the old password if the server and the account allow it", () => {

@@ -229,7 +229,8 @@ function accountStatements(
     // The server's default may be mysql_native_password, which an upgrade disables.
     credentials: { password, ...isModern && { plugin: "caching_sha2_password" } },
     grants: [{ privileges: `${(isModern ? clonePrivileges : tablePrivileges).join(", ")} ON *.*` }],
-    version,
+    // The plugin is set in any case, so the placeholder also suits a missing account.
+    existing: { version, rows: [{ user, native: false }] },
     what: "the clone account",
   }, { deadline: "acknowledged", connection: "marker" });
 }

@@ -26,6 +26,7 @@ import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
 import {
   accountRows,
   accountsQuery,
+  anyHost,
   isOutdated,
   usableRow,
 } from "../accounts/replication_account.ts";
@@ -284,12 +285,14 @@ async function withPresentAccounts(parts: PromotionParts): Promise<PromoteGoal> 
   const replicationAccounts = goal.replicationAccounts.map((account) => {
     const damage = parts.accounts.damageOf(account.user);
     const row = damage ? undefined : usableRow(rows, account.user);
-    const { hasPassword = false, native = false } = row ?? {};
+    const found = rows.find(({ user, host }) => user === account.user && host === anyHost);
+    const { hasPassword = false, native = false } = found ?? {};
     // A dump may have removed it too recently to be reported.
     const isGone = !rows.some(({ user }) => user === account.user) &&
       parts.accounts.isGiven(parts.lastFacts?.serverUuid ?? "", account.user);
     const drops = isGone || damage?.drops === true;
-    return { ...account, present: row !== undefined, drops, hasPassword, native };
+    const exists = found !== undefined && !drops;
+    return { ...account, present: row !== undefined, exists, drops, hasPassword, native };
   });
   return { ...goal, replicationAccounts };
 }

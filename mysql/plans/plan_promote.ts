@@ -36,6 +36,8 @@ export interface ReplicationAccount {
   readonly password: string;
   /** It exists on this server and is usable. */
   readonly present: boolean;
+  /** It exists, whether usable or not, and is not dropped. */
+  readonly exists?: boolean;
   /** See `dropAccounts`. */
   readonly drops?: boolean;
   /** This agent has set its password on this server. */
@@ -199,8 +201,9 @@ function whileSemiSyncIsOff(facts: ServerFacts, goal: PromoteGoal): readonly Sta
   const [first] = missing;
   const users = missing.map(({ user }) => user);
   const remains = missing.filter(({ drops }) => drops).map(({ user }) => user);
+  const existing = { version: facts.version, rows: missing.filter(({ exists }) => exists) };
   statements.push(...dropAccounts(remains, { mayFail }));
-  statements.push(...createAccounts(users, first?.password ?? "", facts.version, { mayFail }));
+  statements.push(...createAccounts(users, first?.password ?? "", existing, { mayFail }));
   statements.push(...givePassword(old, old[0]?.password ?? "", facts.version));
   if (statements.length === 0) return [];
   return [...allowSuper(facts, goal), ...statements];

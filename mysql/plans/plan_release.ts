@@ -79,6 +79,7 @@ export function releasePrimary(facts: ReleaseFacts, goal: ReleaseGoal): readonly
   const { state, startup, accounts } = facts;
   const dialect = dialectFor(facts);
   const hasChannel = state.channels.some(({ name }) => name === "");
+  const existing = { version: startup.version, rows: accounts.filter(({ host }) => host === "%") };
   const missing = goal.createsAccount && !isUsable(accounts, goal.user) ? [goal.user] : [];
   return [
     ...sourceSettings(facts, goal.semiSync),
@@ -86,7 +87,7 @@ export function releasePrimary(facts: ReleaseFacts, goal: ReleaseGoal): readonly
     ...hasChannel ? [dialect.stopReplica, dialect.resetReplicaAll].map(sqlChange) : [],
     // It restarted during the release.
     ...state.readOnly ? [sqlChange("SET GLOBAL read_only = OFF")] : [],
-    ...createAccounts(missing, goal.password, startup.version).map(({ sql, what, secret }) => {
+    ...createAccounts(missing, goal.password, existing).map(({ sql, what, secret }) => {
       return { ...sqlChange(sql), ...secret ? { shown: what } : {} };
     }),
     ...keepAfterRestart(startup, { names: ["super_read_only"], value: "OFF", fallback: "OFF" }),

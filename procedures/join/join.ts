@@ -28,7 +28,7 @@ import { checkCopy, compareData, copyData, isEmptyServer, readServers } from "./
 import { finish } from "./finish.ts";
 import { formCluster } from "./found.ts";
 import { checkAgent, enableAgent, prepareHost } from "./host.ts";
-import { checkMembers, refuseAddition, settledByCopy } from "./members.ts";
+import { checkMembers, refuseAddition, settledByCopy, settledBySetup } from "./members.ts";
 import type { Joining } from "./ports.ts";
 
 export interface JoinResult {
@@ -111,9 +111,8 @@ export async function planJoin(joining: Joining): Promise<readonly JoinStep[]> {
   if (own?.backup.state === "NONE" && has("copy")) await checkCopy(run, members);
   else if (own !== null && check) await checkAdd(run, members, check.leaving);
   if (own !== null && has("checkMembers")) {
-    // The setup gives its own ID to a server without data to keep.
-    const getsId = has("prepare") && (facts.data.kind === "empty" || run.request.discardData);
-    const ignored = [...has("copy") ? settledByCopy : [], ...getsId ? ["server_id"] : []];
+    const isSetUp = has("prepare") && (facts.data.kind === "empty" || run.request.discardData);
+    const ignored = [...has("copy") ? settledByCopy : [], ...isSetUp ? settledBySetup : []];
     await checkMembers(run, members, ignored);
   }
   return steps;

@@ -15,6 +15,9 @@ type Checking = Pick<Host, "cluster"> & { readonly limits: Pick<Host["limits"], 
 /** A copy gets a new UUID, and its dry run compares the option file with the donor's fixed settings. */
 export const settledByCopy = ["server_uuid", "lower_case_table_names"];
 
+/** The setup gives a server without data to keep its own ID, and opens its port. */
+export const settledBySetup = ["server_id", "bind_address"];
+
 /** No server has this account. The refusal of its login shows that the port is open. */
 const unknownUser = "xenon_port_test";
 
@@ -33,7 +36,7 @@ export async function checkMembers(
   const conflicts = findConflicts(valuesIn(await callEach(cluster, [...others, local], call)))
     .filter(({ nodes, about }) => nodes.includes(local) && !ignored.includes(about));
   refuseAddition(conflicts.map((conflict) => describe(conflict)));
-  refuseAddition(await unreached(host, view, others));
+  refuseAddition(await unreached(host, view, others, !ignored.includes("bind_address")));
 }
 
 export function refuseAddition(obstacles: readonly string[]): void {
@@ -49,6 +52,7 @@ async function unreached(
   { cluster, limits: { callMs: deadlineMs } }: Checking,
   primary: NodeStatus,
   others: readonly string[],
+  testsOwnPort: boolean,
 ): Promise<readonly string[]> {
   const call = { method: "node.status", params: {}, deadlineMs } as const;
   const [own] = valuesIn(await callEach(cluster, [cluster.local], call));
@@ -56,7 +60,8 @@ async function unreached(
   const visit = async (from: readonly string[], { id, mysql, backup }: NodeStatus) => {
     const { host = "", port = 0 } = parseEndpoint(mysql.endpoint) ?? {};
     // A witness has no server, and a job may stop one.
-    const listens = port > 0 && mysql.state === "ALIVE" && backup.state === "NONE";
+    const listens = port > 0 && mysql.state === "ALIVE" && backup.state === "NONE" &&
+      (testsOwnPort || id !== own.id);
     const params = { nodes: [{ id, host, port, user: listens ? unknownUser : null }] };
     const answers = await callEach(cluster, from, { method: "node.visit", params, deadlineMs });
     const probes = valuesIn(answers).flatMap(({ sights }) => sights).map((probe) => {

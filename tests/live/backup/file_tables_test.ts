@@ -75,7 +75,6 @@ Deno.test("tables outside InnoDB are repaired after an unclean start", async (te
     {
       await using _first = await writeFileTables(next, 800_000);
       await using _second = await writeFileTables(next, 1_000_000);
-      // deno-lint-ignore xenon/no-prose-pattern -- the status is the same before and after the check
       await primary.waitForLog(/tables outside InnoDB are checked/);
     }
     await assertSameTables(cluster, next);
@@ -149,6 +148,11 @@ Deno.test("a server that joins with other rows outside InnoDB is suspect, and ke
   await replica.xenonOk("mysql", "start");
   await primary.xenonOk("cluster", "add", replica.id);
   await replica.waitForStatus(({ suspect }) => suspect?.differs);
+  await replica.kill();
+  await replica.startAgent();
+  await replica.waitForLog(
+    /tables outside InnoDB are checked[^]*tables outside InnoDB are checked/,
+  );
   assert.deepEqual(await replica.sql("SELECT n FROM old.t"), [{ n: 1 }]);
 });
 

@@ -401,7 +401,9 @@ export class Rewind {
     await recordDiscarded(store, extra);
     const { suspicion, awaitsComparison, uncheckedTables } = store.current.memory;
     await store.remember({
-      ...(suspicion || awaitsComparison) && { rewoundUuid: known.durable.origin },
+      ...(suspicion || awaitsComparison || cut.keepsRows) && { rewoundUuid: known.durable.origin },
+      // The repair misses a table of an unknown engine, or one that the new primary converts first.
+      ...cut.keepsRows && { awaitsComparison: known.durable.origin },
       uncheckedTables: { ...uncheckedTables, ...cut.keepsRows && { differ: true } },
     });
     const directory = await dead.cut(cut, readers);

@@ -16,14 +16,14 @@ import { tableLabel } from "../../../../mysql/verify/table.ts";
 import { isLeading } from "../../../../raft/model/state.ts";
 import { parseEndpoint } from "../../../config/endpoint.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
-import type { Suspicion } from "../../../schemas/verify.ts";
+import type { Suspicion, TableCheck } from "../../../schemas/verify.ts";
 import type { Context } from "../../context.ts";
 import { statusOrNull } from "../../peer_calls.ts";
 import { copyAccount } from "../copies/clone_donor.ts";
 import { createCopyCalls } from "../copies/copy_calls.ts";
 import type { SuspicionTracker } from "../verify/suspicion.ts";
 import { unloggedOf } from "../verify/unlogged_record.ts";
-import type { Difference, Repair } from "./repair.ts";
+import type { Repair } from "./repair.ts";
 
 export interface TableCheckOptions {
   readonly context: Context;
@@ -41,8 +41,8 @@ export class TableChecks {
   readonly #options: TableCheckOptions;
   #deciding = false;
   #running: { readonly key: string; readonly abort: AbortController } | null = null;
-  /** The result of checking the files of a primary, in this run of its server. */
-  #damage: { readonly table: Difference } | null = null;
+  /** The files of this primary were found sound, in this run of its server. */
+  #isSound = false;
   #retry = { key: "", at: 0, ms: retryMs.min };
 
   constructor(options: TableCheckOptions) {
@@ -60,7 +60,8 @@ export class TableChecks {
     if (!this.#deciding) return current;
     const serverUuid = context.facts()?.serverUuid ?? "";
     const none = { serverUuid, changedAt: 0, settings: [], skipping: false, differs: false };
-    return { ...none, tables: {}, ...current };
+    const tables = { ...current?.tables, ...context.store.current.memory.uncheckedTables };
+    return { ...none, ...current, tables };
   }
 
   stop(): void {
@@ -101,14 +102,18 @@ export class TableChecks {
       serverRun.startedAt !== startedAt;
   }
 
-  async #decide({ serverUuid, startedAt = 0, version }: ServerFacts): Promise<void> {
+  async #decide(facts: ServerFacts): Promise<void> {
+    const { serverUuid, startedAt = 0, version } = facts;
     const { context, suspicion, stoppedCleanly } = this.#options;
     const { serverRun, uncheckedTables } = context.store.current.memory;
     // Without a rewind, a new UUID means new data.
-    const mayBeUnclean = uncheckedTables ??
-      (serverRun?.serverUuid === serverUuid && !stoppedCleanly());
-    this.#deciding = Boolean(mayBeUnclean);
-    this.#damage = null;
+    const isUnclean = serverRun?.serverUuid === serverUuid && !stoppedCleanly();
+    // A delayed replica cannot be compared, and its join is no reason to suspect it for ever.
+    const mayBeUnclean = uncheckedTables
+      ? !(isOnlyJoined(uncheckedTables) && delaySecondsOf(facts) > 0)
+      : isUnclean;
+    this.#deciding = mayBeUnclean;
+    this.#isSound = false;
     this.stop();
     try {
       if (mayBeUnclean && (await listFileTables({ version, query: context.query })).length > 0) {
@@ -183,13 +188,17 @@ export class TableChecks {
     const repairs = await Promise.all((sound ? [sound] : replicas).map(repairWith));
     const difference = { sound: sound?.id ?? null };
     for (const repair of repairs) {
-      // The check locks the tables, so it is not repeated.
-      this.#damage ??= { table: await findDamage(repair, "primary") };
-      const table = this.#damage.table ?? await compareTables(repair, "this");
+      // The check locks the tables, so it is repeated only until they are sound.
+      const damaged = this.#isSound ? null : await findDamage(repair, "primary");
+      this.#isSound = damaged === null;
+      const table = damaged ?? await compareTables(repair, "this");
       if (table === null) continue;
       const text = table === "unreadable"
         ? "a table cannot be read, or has stopped the applier of a replica"
-        : `${tableLabel(table)} differs: ${await countRows(table, repairs)}`;
+        : `${tableLabel(table)} ${damaged ? "is damaged" : "differs"}: ${await countRows(
+          table,
+          repairs,
+        )}`;
       suspicion.explainTables({ text, difference });
       return false;
     }
@@ -208,14 +217,12 @@ export class TableChecks {
     if (primary.suspect?.tables) throw new Error("those of the primary are not checked either");
     const { compareTables, findDamage, repairTables } = await import("./repair.ts");
     const repair = await repairWith(primary);
-    const { tables, extraRows } = suspicion.current ?? {};
-    const mayHaveOwnRows = tables?.joined || extraRows || unloggedOf(context) !== null ||
+    const { tables, extraRows, differs } = suspicion.current ?? {};
+    const mayHaveOwnRows = tables?.joined || extraRows || differs || unloggedOf(context) !== null ||
       facts.filters.length > 0 || context.store.current.memory.errant !== "";
     if (mayHaveOwnRows || primary.suspect !== null) {
-      const table = await findDamage(repair, "replica") ?? await compareTables(repair, "other");
-      if (table === null) return true;
-      if (!mayHaveOwnRows) throw new Error("they differ, but the primary is suspect too");
-      await suspicion.recordDifference();
+      const damaged = isOnlyJoined(tables) ? null : await findDamage(repair, "replica");
+      if (damaged ?? await compareTables(repair, "other")) await suspicion.recordDifference();
       return true;
     }
     const repaired = await repairTables(repair);
@@ -243,6 +250,10 @@ export class TableChecks {
     context.log.write("info", "The tables outside InnoDB are checked", {});
     context.pollNow();
   }
+}
+
+function isOnlyJoined(check: TableCheck | undefined): boolean {
+  return check?.joined === true && !check.differ;
 }
 
 function isExecMode({ name }: { readonly name: string }): boolean {
