@@ -6011,9 +6011,6 @@ var disableBinaryLog = statement(setLogBin(false), "disable binary logging for t
 var exemptFromPolicy = "PASSWORD EXPIRE NEVER /*!80003 PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY */";
 var samePasswordAgain = `IDENTIFIED BY '<its password>' ${exemptFromPolicy}`;
 
-// mysql/accounts/own_accounts.ts
-var noPassword = `WITH 'caching_sha2_password' AS '$A$005$${"x".repeat(63)}'`;
-
 // mysql/accounts/replication_account.ts
 var hashCharacters = 10;
 var anyMemberAccountPattern = `_[0-9a-f]{${hashCharacters}}$`;

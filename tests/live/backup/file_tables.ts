@@ -51,7 +51,12 @@ export async function writeFileTables(primary: ClusterNode, first = 1) {
   let stopped = false;
   const running = (async () => {
     for (let n = first; !stopped; n++) {
-      await connection.query(changes[n % changes.length]!(n), limits);
+      const change = changes[n % changes.length]!(n);
+      // MySQL can log concurrent inserts into an ARCHIVE table out of order, which stops any replica.
+      const isSerial = change.includes("archived");
+      if (isSerial) await connection.query("DO GET_LOCK('archived', 60)", limits);
+      await connection.query(change, limits);
+      if (isSerial) await connection.query("DO RELEASE_LOCK('archived')", limits);
       await connection.query("DO SLEEP(0.01)", limits);
     }
   })().finally(() => connection.close());

@@ -135,7 +135,7 @@ Deno.test("a server that joins with other rows outside InnoDB is suspect, and ke
     "CREATE TABLE old.t (n INT) ENGINE=MyISAM",
     "INSERT INTO old.t VALUES (1)",
   );
-  const { replica } = await cluster.roles();
+  const replica = cluster.nodes.find((node) => node !== primary)!;
   await assertSameData(cluster.nodes);
   const synced = await readTableFiles(replica);
   await primary.sql("UPDATE old.t SET n = 2");
