@@ -74,7 +74,7 @@ export async function awaitFullCount(
   { signal, report }: { readonly signal?: AbortSignal; readonly report: (line: string) => void },
 ): Promise<void> {
   if (!status().reduced && !status().readOnly?.suspended) return;
-  report("Waiting for the primary to raise its wait count again");
+  report("Waiting for the primary to return to its usual number of acknowledgements");
   let isLowered = true;
   await pollUntil(clock, raising, async () => {
     const gathered = await gatherCluster(cluster, roundDeadlineMs);

@@ -98,7 +98,7 @@ class PageCheck {
     this.control.report(`The page checksums of ${plural(this.#files, "file")} are valid`, "detail");
     for (const [reason, { name, count }] of this.#skipped) {
       this.control.report(
-        `Not checked (${reason}): ${name}${count > 1 ? ` and ${count - 1} more` : ""}`,
+        `Pages not checked (${reason}): ${name}${count > 1 ? ` and ${count - 1} more` : ""}`,
       );
     }
     return !this.#isDenied && this.#files > 0;

@@ -93,7 +93,8 @@ export const revertBugs: readonly InjectedBug[] = [
   }, ["noFalseRevert"]),
   bug("the heartbeats of two voters carry no record", {
     ...lossProfiles.revertedOfTwo,
-    core: withoutFields("record"),
+    // The replica's evidence alone would also stop the primary.
+    core: withoutFields("record", "evidence"),
   }, ["rowsKept"]),
   bug("a leader ignores that a member has seen its resignation", {
     ...lossProfiles.revertedAfterResignation,

@@ -108,8 +108,11 @@ export function hasOldEntry({ local, own, progress, done, cluster }: ClusterFact
   const { members, learners } = cluster.view;
   if (!members.includes(local) || done.has("add") || done.has("form")) return false;
   if (own === null) return progress.prepared === false || progress.replace === local;
+  const isLearner = learners?.includes(local) === true;
+  // It hears of its removal before the primary's status shows that.
+  if (progress.replace === local && !isLearner && !own.members.includes(local)) return true;
   // A new learner has no member list until its first heartbeat.
-  return hasLostState(own) && (own.cluster !== null || !learners?.includes(local));
+  return hasLostState(own) && (own.cluster !== null || !isLearner);
 }
 
 export function isMember(facts: ClusterFacts): boolean {

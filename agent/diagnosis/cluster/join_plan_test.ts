@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
-import type { JoinFacts } from "./join_facts.ts";
+import type { JoinFacts, JoinStep } from "./join_facts.ts";
 import { nextStep, remainingSteps } from "./join_plan.ts";
 
 const [dead = "", alive = "", leader = ""] = guideNodes;
@@ -73,6 +73,20 @@ Deno.test("a repeated join continues its replacement, unless the member has left
   const initialized = { kind: "empty", detail: "purged" } as const;
   assert.equal(plan({ progress, data: initialized }), "prepare copy add remove");
   assert.equal(plan({ progress: { ...fresh, replace: stranger } }), "prepare copy add");
+});
+
+Deno.test("a reinstalled host that has heard of its removal first waits for the primary's list", () => {
+  const step = nextStep(factsOf({
+    ...reinstalled,
+    own: statusOf(dead, { members: [alive, leader] }),
+    progress: { ...fresh, prepared: true, replace: dead },
+    data: { kind: "usable" },
+    done: new Map(["startAgent", "checkAdd", "checkMembers", "remove"].map((kind) => [
+      kind as JoinStep["kind"],
+      statusOf(leader).term,
+    ])),
+  }));
+  assert.equal(step.kind === "wait" && step.what, `the removal of ${dead}`);
 });
 
 Deno.test("the progress of 0.9.0 after a removal leads to the copy that it lacked", () => {

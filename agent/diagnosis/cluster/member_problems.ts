@@ -281,7 +281,7 @@ function warningsOf(status: NodeStatus, { nodes, view }: Gathered): readonly Pro
       return { name, ...remedy(what, commands.switchover) };
     }
     if (warning.needs?.kind === "rebuild" && view.leader !== "" && joinsAgain(status, view)) {
-      return { name, message: "it gets a copy of the data when it joins again" };
+      return { name, ...lostStateRemedy(status, view) };
     }
     return sourceFails && named("transactions_out_of_reach", "receiver_failed")(warning)
       ? { name, message: `it needs no rebuild: ${view.id} cannot send its binary log` }

@@ -34,7 +34,7 @@ export const loginChecks = {
   account_restored: {
     severity: "note",
     title: "The agent has restored one of xenon's accounts",
-    details: "The status shows it for 10 minutes.",
+    details: "xenon cluster status shows it for 10 minutes.",
     rows: "intact",
     election: "ignored",
     remedy: "leave xenon's accounts out of dumps and scripts",

@@ -48,15 +48,14 @@ export async function writeFileTables(primary: ClusterNode, first = 1) {
   const connection = await primary.root();
   const limits = { deadlineMs: 60_000 };
   await connection.query("USE old", limits);
+  // An ARCHIVE table refuses a key below its highest, so inserts that a replica reorders stop it.
+  const [lock] = await connection.query("SELECT GET_LOCK('archived', 0) AS granted", limits);
+  const archives = Number(lock?.granted) === 1;
   let stopped = false;
   const running = (async () => {
     for (let n = first; !stopped; n++) {
       const change = changes[n % changes.length]!(n);
-      // MySQL can log concurrent inserts into an ARCHIVE table out of order, which stops any replica.
-      const isSerial = change.includes("archived");
-      if (isSerial) await connection.query("DO GET_LOCK('archived', 60)", limits);
-      await connection.query(change, limits);
-      if (isSerial) await connection.query("DO RELEASE_LOCK('archived')", limits);
+      if (archives || !change.includes("archived")) await connection.query(change, limits);
       await connection.query("DO SLEEP(0.01)", limits);
     }
   })().finally(() => connection.close());

@@ -128,19 +128,18 @@ Deno.test("tables outside InnoDB are repaired after an unclean start", async (te
 });
 
 Deno.test("a server that joins with other rows outside InnoDB is suspect, and keeps them", async () => {
-  await using cluster = await startCluster({ size: 2 });
-  const primary = await cluster.waitHealthy();
+  await using cluster = await startCluster();
+  const { primary, replica } = await cluster.roles();
   await primary.sql(
     "CREATE DATABASE old",
     "CREATE TABLE old.t (n INT) ENGINE=MyISAM",
     "INSERT INTO old.t VALUES (1)",
   );
-  const replica = cluster.nodes.find((node) => node !== primary)!;
   await assertSameData(cluster.nodes);
   const synced = await readTableFiles(replica);
   await primary.sql("UPDATE old.t SET n = 2");
   await assertSameData(cluster.nodes);
-  await primary.xenonOk("cluster", "remove", replica.id, "--force");
+  await primary.xenonOk("cluster", "remove", replica.id);
   await replica.kill();
   writeTableFiles(replica, synced);
   Deno.removeSync(`${replica.stateDirectory}/state.json`);

@@ -212,7 +212,7 @@ export class TableChecks {
   ): Promise<boolean> {
     const { context, suspicion } = this.#options;
     const primary = others.find(({ role, promotion }) => role === "LEADER" && promotion === "");
-    if (primary === undefined) throw new Error("there is no primary");
+    if (primary === undefined) throw new Error("no primary was ready at the last attempt");
     // This server may have the rows that the primary has lost.
     if (primary.suspect?.tables) throw new Error("those of the primary are not checked either");
     const { compareTables, findDamage, repairTables } = await import("./repair.ts");
