@@ -16,6 +16,7 @@ import type { Cluster, CommandContext } from "./ports.ts";
 import { routineKinds } from "../agent/operations/routine_jobs.ts";
 import { formatBytes, formatSeconds } from "../lib/units.ts";
 import { readJobToEnd } from "../agent/operations/job_pages.ts";
+import { timeOf } from "../agent/diagnosis/cluster/text.ts";
 import { jobNames } from "../agent/schemas/backup.ts";
 
 /** The agent writes the job's journal before it responds. */
@@ -209,8 +210,8 @@ function jobsTable(jobs: readonly JobSummary[]): Table {
       job.kind,
       job.state === "done" && job.incomplete ? "incomplete" : job.state,
       job.step,
-      job.startedAt,
-      job.endedAt ?? "",
+      timeOf(job.startedAt),
+      timeOf(job.endedAt ?? ""),
       job.state === "running" ? progressLine(job) ?? job.message : job.message,
     ]),
   };

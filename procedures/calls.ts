@@ -38,7 +38,7 @@ export function callError(
   if (isUnreachable(failure)) {
     return new Refusal(`Cannot reach the agent at "${node}": ${message}`, {
       next: kind === "refused"
-        ? `start it with ${agentControl().start}, or ${elsewhere}`
+        ? `start it with ${agentControl(node).start}, or ${elsewhere}`
         : lateNext,
     });
   }

@@ -1,9 +1,10 @@
 /** Operator actions. Each shows its dry run, and can be confirmed only if the dry run passed. */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
-import type { ActionResult } from "../agent/api/schemas.ts";
-import { errorText, LoginContext, request, ResponseError } from "./api.ts";
-import { Problem, State } from "./widgets.tsx";
+import type { ActionResult, Job } from "../agent/api/schemas.ts";
+import { errorText, LoginContext, request, ResponseError, useResource } from "./api.ts";
+import { JobState } from "./jobs.tsx";
+import { Loaded, Problem, State } from "./widgets.tsx";
 import { sentence } from "./names.ts";
 
 export interface Action {
@@ -13,6 +14,8 @@ export interface Action {
   readonly path: string;
   readonly confirm: string;
   readonly fields: readonly Field[];
+  /** Puts the names of the fields in place of the command's options in an agent's message. */
+  readonly reword?: (message: string) => string;
   /** The request body for the values of the fields. */
   readonly body: (values: Values) => Readonly<Record<string, unknown>>;
 }
@@ -25,10 +28,14 @@ interface Field {
 }
 
 type Values = Readonly<Record<string, string>>;
-type Outcome = Pick<ActionResult, "ok" | "messages">;
+type Outcome = Pick<ActionResult, "ok" | "messages"> & Partial<Pick<ActionResult, "job" | "plan">>;
 
 /** A dry run starts after this pause in typing. */
 const typingMs = 250;
+const jobRefreshMs = 1_000;
+
+/** The last dry run of each path. That of a rebuild is a job, and an agent runs one at a time. */
+const dryRuns = new Map<string, Promise<unknown>>();
 
 const OpenAction = createContext<((action: Action) => void) | null>(null);
 
@@ -55,7 +62,8 @@ function ActionDialog(
   { action, onClose }: { readonly action: Action; readonly onClose: () => void },
 ) {
   const dialog = useRef<HTMLDialogElement>(null);
-  const { values, setValues, dryRun, result, confirm } = useAction(action);
+  const { values, setValues, dryRun, result, confirm, repeat } = useAction(action);
+  const hasFailed = result !== "running" && (result ?? dryRun)?.ok === false;
   const enabled = useContext(OpenAction) !== null;
   useEffect(() => dialog.current?.showModal(), []);
   return (
@@ -74,10 +82,11 @@ function ActionDialog(
         <div aria-live="polite">
           <Progress dryRun={dryRun} result={result} />
         </div>
-        <div class="row end">
+        <div class="row end buttons">
           <button type="button" onClick={() => dialog.current?.close()}>
             {result === null ? "Cancel" : "Close"}
           </button>
+          {hasFailed && <button type="button" onClick={repeat}>Repeat the dry run</button>}
           {result === null && (
             <button type="button" class="main" disabled={!enabled || !dryRun?.ok} onClick={confirm}>
               {action.confirm}
@@ -93,44 +102,66 @@ function Progress(
   { dryRun, result }: { dryRun: Outcome | null; result: Outcome | "running" | null },
 ) {
   if (result === "running") return <p>Running…</p>;
+  if (result?.job) return <StartedJob {...result.job} />;
   if (result !== null) return <Report outcome={result} passed="Done" failed="Failed" />;
   if (dryRun === null) return <p>Running the dry run…</p>;
   return <Report outcome={dryRun} passed="Dry run passed" failed="Dry run failed" />;
 }
 
-function useAction({ path, fields, body }: Action) {
+/** The request only starts the job, so the job's own state is the result. */
+function StartedJob({ node, number }: NonNullable<ActionResult["job"]>) {
+  const path = `/nodes/${encodeURIComponent(node)}/jobs/${number}`;
+  const resource = useResource<{ job: Job }>(path, jobRefreshMs);
+  return (
+    <div class="stack tight">
+      <Loaded resource={resource}>{({ job }) => <JobState job={job} />}</Loaded>
+      <p class="note muted">Closing this dialog does not stop a job.</p>
+    </div>
+  );
+}
+
+function useAction({ path, fields, body, reword = (message) => message }: Action) {
   const { session } = useContext(LoginContext);
   const [values, setValues] = useState<Values>(() =>
     Object.fromEntries(fields.map(({ name, choices }) => [name, choices?.[0]?.[0] ?? ""]))
   );
   const [checked, setChecked] = useState<{ values: Values; outcome: Outcome } | null>(null);
   const [result, setResult] = useState<Outcome | "running" | null>(null);
-  const post = (dryRun: boolean): Promise<Outcome> =>
-    request<ActionResult>(`/api/v1${path}`, { session, body: { ...body(values), dryRun } })
+  const post = (dryRun: boolean, plan?: Outcome["plan"]): Promise<Outcome> =>
+    request<Outcome>(`/api/v1${path}`, { session, body: { ...body(values), ...plan, dryRun } })
       .catch((error) => {
         const uncertain = !dryRun && !(error instanceof ResponseError);
         const advice = uncertain
           ? ["The action may have run. Check the state of the cluster."]
           : [];
         return { ok: false, messages: [...errorText(error).split("\n"), ...advice] };
-      });
+      })
+      .then((outcome) => ({ ...outcome, messages: outcome.messages.map(reword) }));
   useEffect(() => {
     let current = true;
-    const timer = setTimeout(async () => {
-      const outcome = await post(true);
-      if (current) setChecked({ values, outcome });
+    const check = async (earlier: unknown) => {
+      await earlier;
+      const outcome = current && await post(true);
+      if (current && outcome) setChecked({ values, outcome });
+    };
+    const timer = setTimeout(() => {
+      dryRuns.set(path, check(dryRuns.get(path)));
     }, checked === null ? 0 : typingMs);
     return () => {
       current = false;
       clearTimeout(timer);
     };
   }, [values]);
+  const dryRun = checked?.values === values ? checked.outcome : null;
   const confirm = async () => {
     setResult("running");
-    setResult(await post(false));
+    setResult(await post(false, dryRun?.plan));
   };
-  const dryRun = checked?.values === values ? checked.outcome : null;
-  return { values, setValues, dryRun, result, confirm };
+  const repeat = () => {
+    setResult(null);
+    setValues({ ...values });
+  };
+  return { values, setValues, dryRun, result, confirm, repeat };
 }
 
 function FieldInput(

@@ -1,26 +1,25 @@
 /** The backup repository: what can be restored, the last restore drill, and the jobs of all members. */
-import type { ClusterDocument, Job } from "../agent/api/schemas.ts";
+import type { ClusterDocument } from "../agent/api/schemas.ts";
 import type { Overview, RepositoryStatus } from "../agent/schemas/backup.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
 import { capitalize, dateTime } from "./format.ts";
-import { Jobs } from "./jobs.tsx";
+import { Jobs, runningKey, useJobs } from "./jobs.tsx";
+import { jobsToShow } from "./recent.ts";
 import { backup } from "./operations.ts";
 import { Card, Fact, Loaded, Problem, State } from "./widgets.tsx";
 import { memberName, sentence } from "./names.ts";
 import { formatBytes, formatElapsed } from "../lib/units.ts";
 
 const refreshMs = 5_000;
-const recentJobs = 10;
 
 export function BackupsPage({ cluster }: { readonly cluster: ClusterDocument }) {
-  const running = cluster.jobs.map(({ node, number }) => `${node} ${number}`).join();
   const status = useResource<{ repository: RepositoryStatus | null }>(
     "/backups",
     refreshMs,
-    running,
+    runningKey(cluster),
   );
-  const jobs = useResource<{ jobs: readonly Job[] }>("/jobs", refreshMs, running);
+  const jobs = useJobs(cluster);
   return (
     <>
       <Loaded resource={status}>
@@ -37,11 +36,7 @@ export function BackupsPage({ cluster }: { readonly cluster: ClusterDocument }) 
             : <Repository repository={repository} now={Date.parse(cluster.at)} />}
       </Loaded>
       <Loaded resource={jobs}>
-        {({ jobs }) => {
-          const ended = jobs.filter(({ state }) => state !== "running")
-            .toSorted((a, b) => Date.parse(b.startedAt) - Date.parse(a.startedAt));
-          return <Jobs title="Jobs" jobs={[...cluster.jobs, ...ended.slice(0, recentJobs)]} />;
-        }}
+        {({ jobs }) => <Jobs title="Jobs" jobs={jobsToShow(cluster.jobs, jobs)} />}
       </Loaded>
     </>
   );
@@ -127,11 +122,11 @@ function StoredBackups({ overview }: { readonly overview: Overview }) {
           <tbody>
             {overview.backups.toReversed().map((stored) => (
               <tr key={stored.name}>
-                <td>{stored.name}</td>
+                <td class="long">{stored.name}</td>
                 <td title={stored.fullReason}>
                   {stored.monthly ? "Monthly" : capitalize(stored.kind ?? "full")}
                 </td>
-                <td>{stored.base}</td>
+                <td class="long">{stored.base}</td>
                 <td>{formatBytes(stored.storedBytes)}</td>
                 <td>
                   <BackupState stored={stored} />

@@ -6,11 +6,9 @@ import { dateTime } from "./format.ts";
 import { Card, Gtids, Loaded, Pairs, State } from "./widgets.tsx";
 import { memberName, sentence } from "./names.ts";
 import { formatElapsed } from "../lib/units.ts";
-
-type Change = History["changes"][number];
+import { type Change, kindOf, recentFailovers } from "./recent.ts";
 
 const refreshMs = 5_000;
-const recentMs = 24 * 3_600_000;
 
 export function HistoryPage({ cluster }: { readonly cluster: ClusterDocument }) {
   const history = useResource<History>(
@@ -73,34 +71,28 @@ export function RecentFailover({ cluster }: { readonly cluster: ClusterDocument 
     3 * refreshMs,
     `${cluster.term} ${cluster.verdict.name}`,
   );
-  const ageOf = ({ at }: Change) => Math.max(0, Date.parse(cluster.at) - Date.parse(at));
-  const recent =
-    data?.changes.filter((change) => kindOf(change) === "Failover" && ageOf(change) < recentMs) ??
-      [];
+  const now = Date.parse(cluster.at);
+  const recent = recentFailovers(data?.changes ?? [], now);
   const [last] = recent;
   if (last === undefined) return null;
   const downtime = downtimeOf(last);
+  const name = memberName(last.primary);
+  const what = kindOf(last) === "Failover" ? `Failover to ${name}` : `${name} was elected again`;
   return (
     <section class="card stack tight" aria-label="Recent failover">
       <p class="row spread">
         <State tone="warn">
-          Failover to {memberName(last.primary)}, {formatElapsed(ageOf(last))} ago
+          {what}, {formatElapsed(Math.max(0, now - Date.parse(last.at)))} ago
         </State>
         <a href="#/history">Show the timeline</a>
       </p>
       <p>
         {sentence(last.cause.message)}.
         {downtime !== null && ` Write downtime: ${downtime}.`}
-        {recent.length > 1 && ` There were ${recent.length} failovers in the last 24 hours.`}
+        {recent.length > 1 && ` A primary was lost ${recent.length} times in the last 24 hours.`}
       </p>
     </section>
   );
-}
-
-function kindOf({ previous, primary, cause }: Change) {
-  if (cause.name === "founding") return "Bootstrap";
-  if (previous === null || previous === primary) return "Election";
-  return cause.name === "handed_over" ? "Switchover" : "Failover";
 }
 
 function downtimeOf({ writeDowntime }: Change): string | null {

@@ -1,7 +1,7 @@
 /** The names by which people know the cluster and its members. */
 import type { ClusterDocument } from "../agent/api/schemas.ts";
 import { type HostNames, hostNamesIn, MemberNames } from "../lib/member_names.ts";
-import { capitalize } from "./format.ts";
+import { capitalize, withLocalTimes } from "./format.ts";
 
 let hosts: HostNames = {};
 let names = new MemberNames();
@@ -21,9 +21,9 @@ export function hostName(id: string): string | null {
   return memberName(id) === id ? null : memberName(id);
 }
 
-/** An agent's message with the members' names in place of their addresses. */
+/** An agent's message with the members' names in place of their addresses, and local times. */
 export function withNames(message: string): string {
-  return names.inText(message);
+  return withLocalTimes(names.inText(message));
 }
 
 /** The same as the start of a sentence. A name keeps its case. */

@@ -1,8 +1,9 @@
 /** One member: its state, GTID sets, errant transactions, differing settings and log. */
-import type { ClusterDocument, NodeDetails } from "../agent/api/schemas.ts";
+import type { ClusterDocument, Job, NodeDetails } from "../agent/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
-import { Jobs } from "./jobs.tsx";
+import { Jobs, useJobs } from "./jobs.tsx";
+import { jobsToShow } from "./recent.ts";
 import { rebuild, switchover } from "./operations.ts";
 import { describeLink, describeMember, type Member } from "./summary.ts";
 import { Card, Command, Gtids, Loaded, Pairs, Problem, State } from "./widgets.tsx";
@@ -11,6 +12,7 @@ import { Problems } from "./problems.tsx";
 import { formatElapsed } from "../lib/units.ts";
 
 const refreshMs = 3_000;
+const jobsMax = 3;
 
 export function NodePage(
   { cluster, id }: { readonly cluster: ClusterDocument; readonly id: string },
@@ -20,25 +22,30 @@ export function NodePage(
     refreshMs,
     cluster.term,
   );
+  const listed = useJobs(cluster).data?.jobs ?? [];
   const member = cluster.members.find((member) => member.id === id);
   if (member === undefined) {
     return <Problem>{memberName(id)} is not a member of this cluster.</Problem>;
   }
-  const jobs = cluster.jobs.filter(({ node }) => node === id);
+  const isOwn = ({ node }: Job) => node === id;
+  const jobs = jobsToShow(cluster.jobs.filter(isOwn), listed.filter(isOwn)).slice(0, jobsMax);
   return (
     <>
       <Status cluster={cluster} member={member} />
       <Problems cluster={cluster} node={id} />
-      {jobs.length > 0 && <Jobs title="Running jobs" jobs={jobs} />}
+      {jobs.length > 0 && <Jobs title="Recent jobs" jobs={jobs} />}
       <Loaded resource={details}>
-        {({ answered, gtids, errant, settings, log, errors }) =>
+        {({ answered, gtids, errant, settings, settingsCompared, log, errors }) =>
           answered && (
             <>
               {errors.map((error) => <Problem key={error}>Cannot read {withNames(error)}</Problem>)}
               {gtids !== null && <GtidSets gtids={gtids} />}
 
               {errant !== null && <Errant errant={errant} />}
-              <Settings settings={settings.filter(({ differs }) => differs)} />
+              <Settings
+                settings={settings.filter(({ differs }) => differs)}
+                unknown={settingsCompared ? null : whyUnknown(cluster)}
+              />
 
               <Card title="Agent log, newest first">
                 <pre class="scroll" tabIndex={0}>{log.toReversed().join("\n")}</pre>
@@ -57,7 +64,7 @@ function Status(
   const { role, state, tone } = describeMember(cluster, member);
   const link = describeLink(member);
   const isReplica = status !== null && id !== cluster.primary;
-  const actions = isReplica && (
+  const actions = isReplica && status.role !== "WITNESS" && (
     <div class="row">
       {status.role === "FOLLOWER" && <ActionButton action={switchover(cluster, id)} />}
       <ActionButton action={rebuild(cluster, id)} />
@@ -132,12 +139,20 @@ function Errant({ errant }: { readonly errant: NonNullable<NodeDetails["errant"]
   );
 }
 
-function Settings({ settings }: Pick<NodeDetails, "settings">) {
+function whyUnknown({ primary }: ClusterDocument): string {
+  return primary === null ? "there is no primary" : "some settings could not be read";
+}
+
+function Settings(
+  { settings, unknown }: Pick<NodeDetails, "settings"> & { readonly unknown: string | null },
+) {
   return (
     <Card title="Settings that differ from the primary">
-      {settings.length === 0 ? <p class="muted">None</p> : (
+      {unknown !== null && <p class="muted">Unknown, because {unknown}</p>}
+      {unknown === null && settings.length === 0 && <p class="muted">None</p>}
+      {settings.length > 0 && (
         <div class="scroll" tabIndex={0}>
-          <table>
+          <table class="even">
             <thead>
               <tr>
                 <th>Setting</th>

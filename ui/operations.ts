@@ -23,6 +23,7 @@ export function switchover(cluster: ClusterDocument, to?: string): Action {
       label: "If its accounts or definitions differ",
       choices: [["", "Refuse"], ["force", "Switch over anyway"]],
     }],
+    reword: (message) => message.replaceAll('"xenon switchover --force"', '"Switch over anyway"'),
     body: ({ to, force }) => ({ ...to && { to }, ...force && { force: true } }),
   };
 }
@@ -62,8 +63,14 @@ export function rebuild(cluster: ClusterDocument, node: string): Action {
       name: "from",
       label: "Donor",
       choices: [["", "The best donor"], ...servers(cluster, node)],
+    }, {
+      name: "force",
+      label: "If it has changes that the primary lacks, or the cluster needs it",
+      choices: [["", "Refuse"], ["force", "Rebuild anyway"]],
     }],
-    body: ({ from }) => from ? { node, from } : { node },
+    reword: (message) =>
+      message.replace(/use --force( without --discard-old)?/g, 'choose "Rebuild anyway"'),
+    body: ({ from, force }) => ({ node, ...from && { from }, ...force && { force: true } }),
   };
 }
 

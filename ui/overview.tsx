@@ -2,7 +2,8 @@
 import type { ClusterDocument } from "../agent/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
 import { dateTime } from "./format.ts";
-import { Jobs } from "./jobs.tsx";
+import { Jobs, useJobs } from "./jobs.tsx";
+import { failedRebuilds, jobsToShow } from "./recent.ts";
 import { pause, resume, switchover } from "./operations.ts";
 import { Topology } from "./topology.tsx";
 import { Card, Command, Fact, NodeName, State } from "./widgets.tsx";
@@ -14,6 +15,8 @@ import type { CheckName } from "../agent/diagnosis/registry/checks.ts";
 import { formatElapsed } from "../lib/units.ts";
 
 export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument }) {
+  const running = jobsToShow(cluster.jobs);
+  const failed = failedRebuilds(useJobs(cluster).data?.jobs ?? [], Date.parse(cluster.at));
   const actions = cluster.cluster !== null && (
     <div class="row">
       {cluster.primary !== null && <ActionButton action={switchover(cluster)} />}
@@ -24,13 +27,14 @@ export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument })
     <>
       {!isServing(cluster) && <Problems cluster={cluster} />}
       <RecentFailover cluster={cluster} />
+      {failed.length > 0 && <Jobs title="Failed rebuilds" jobs={failed} />}
       <Figures cluster={cluster} />
       <Card title="Topology" aside={actions}>
         <Topology cluster={cluster} />
       </Card>
       {isServing(cluster) && <Problems cluster={cluster} />}
       <PendingRestarts cluster={cluster} />
-      {cluster.jobs.length > 0 && <Jobs title="Running jobs" jobs={cluster.jobs} />}
+      {running.length > 0 && <Jobs title="Running jobs" jobs={running} />}
     </>
   );
 }
@@ -71,6 +75,12 @@ function PredictedDowntime({ cluster }: { readonly cluster: ClusterDocument }) {
   if (verdict.name === "leader_missing" || verdict.name === "leader_opening") {
     const value = <State tone="bad">Down now</State>;
     return <Fact label={label} value={value} note="No member accepts writes" />;
+  }
+  if (verdict.name === "majority_silent") {
+    const value = <State tone="bad">No quorum</State>;
+    return (
+      <Fact label={label} value={value} note="No failover is possible until enough voters return" />
+    );
   }
   if (outageIfPrimaryFails) {
     const value = <State tone="warn">Outage</State>;
@@ -124,13 +134,21 @@ function AutomaticFailover({ cluster }: { readonly cluster: ClusterDocument }) {
 
 function PendingRestarts({ cluster }: { readonly cluster: ClusterDocument }) {
   const pending = cluster.members.filter(({ status }) => status?.mysqld.pendingRestart);
-  if (pending.length === 0) return null;
+  const agents = cluster.members.flatMap(({ id, status }) =>
+    status?.pendingSettings ? `${memberName(id)} (${status.pendingSettings.join(", ")})` : []
+  );
+  if (pending.length + agents.length === 0) return null;
   return (
     <Card title="Restart pending">
-      <p>
-        MySQL's options or program changed on {pending.map(({ id }) => memberName(id)).join(", ")}.
-      </p>
-      <Command text="xenon cluster restart" />
+      {pending.length > 0 && (
+        <>
+          <p>MySQL needs a restart on {pending.map(({ id }) => memberName(id)).join(", ")}.</p>
+          <Command text="xenon cluster restart --pending" />
+        </>
+      )}
+      {agents.length > 0 && (
+        <p>The agent needs a restart on {agents.join(", ")}. Restart one at a time.</p>
+      )}
     </Card>
   );
 }

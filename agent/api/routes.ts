@@ -22,11 +22,12 @@ export interface RouteDefinition {
   readonly stream?: boolean;
 }
 
-const { nodeId: node, dryRun } = schemas;
+const { nodeId: node, dryRun, plannedTerm: term } = schemas;
 /** Unknown keys are refused: a misspelled "dryRun" must not make the change. */
 const input = v.strictObject;
 const integer = (min: number, max: number) =>
   v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max));
+const force = v.optional(v.boolean(), false);
 const jobNumber = integer(1, Number.MAX_SAFE_INTEGER);
 
 const read = { method: "GET", role: "viewer", changes: false } as const;
@@ -129,7 +130,7 @@ export const routes = {
     ...action,
     path: "/switchover",
     summary: "Promote a replica, by default the best candidate",
-    input: input({ to: v.optional(node), force: v.optional(v.boolean(), false), dryRun }),
+    input: input({ to: v.optional(node), force, term, dryRun }),
   },
   pause: {
     ...action,
@@ -151,7 +152,7 @@ export const routes = {
     ...action,
     path: "/rebuild",
     summary: "Start a job that replaces a replica's data with a donor's",
-    input: input({ node, from: v.optional(node), force: v.optional(v.boolean(), false), dryRun }),
+    input: input({ node, from: v.optional(node), force, term, dryRun }),
   },
   backup: {
     ...action,

@@ -192,6 +192,10 @@ export const nodeDetailsSchema = v.object({
       }),
     ),
   ),
+  settingsCompared: about(
+    "False if settings of this member or of the primary are unknown, so that more may differ",
+    v.boolean(),
+  ),
   log: about("The newest lines of the agent's log", list(text)),
   errors: about("The parts that could not be read, and why", list(text)),
 });
@@ -210,6 +214,11 @@ export const backupsSchema = v.object({
 
 export const dryRun = about("Run the checks and change nothing", v.optional(v.boolean(), false));
 
+export const plannedTerm = about(
+  "Refuse the action unless the cluster is still in this election term",
+  v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))),
+);
+
 export const actionSchema = v.object({
   ok: about("False only if a dry run found that the action would be refused", v.boolean()),
   dryRun: v.boolean(),
@@ -218,6 +227,10 @@ export const actionSchema = v.object({
     "The job that was started",
     v.nullable(v.object({ node: nodeId, number: v.number() })),
   ),
+  plan: v.exactOptional(about(
+    "Of a dry run: keys to add to the real request, so that a change of primary refuses it",
+    v.object({ term: v.number(), to: v.exactOptional(nodeId) }),
+  )),
 });
 
 /** A `CallResult` under the released names of this API: "refused" is an error response, and "silent" is none. */

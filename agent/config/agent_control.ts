@@ -34,14 +34,16 @@ export function processControl(
   return { start, startAndWait, stop, restart: `${stop} && ${start}` };
 }
 
-let control = unitControl;
+type ControlOf = (member?: string) => AgentControl;
 
-/** Advice about another member assumes that it is installed like this host. */
-export function agentControl(): AgentControl {
-  return control;
+let controlOf: ControlOf = () => unitControl;
+
+/** By default for this agent. A member on another host is assumed to be installed like this one. */
+export function agentControl(member?: string): AgentControl {
+  return controlOf(member);
 }
 
 /** Called when the process has read its configuration. */
-export function setAgentControl(ofHost: AgentControl): void {
-  control = ofHost;
+export function setAgentControl(ofHost: ControlOf): void {
+  controlOf = ofHost;
 }

@@ -11,6 +11,8 @@ export const jobLinesMax = 500;
 export const jobLineLengthMax = 2_000;
 /** The number of finished jobs that are kept. */
 export const jobsKeptMax = 20;
+/** Dry runs are counted separately, so that they displace no real job. */
+export const dryRunsKeptMax = 5;
 
 const text = v.pipe(v.string(), v.maxLength(jobLineLengthMax + 10));
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
@@ -34,7 +36,7 @@ export const jobSummarySchema = v.object({
   step: text,
   /** radondb/xenon's value for the Backup column: NONE, BACKUPING, APPLYLOGGING or CANCELED. */
   word: text,
-  /** Local time in ISO form. */
+  /** ISO 8601 in UTC. The previous release sends its local time, without a zone. */
   startedAt: text,
   endedAt: v.nullable(text),
   /** The last log line, or the error. */
@@ -44,6 +46,8 @@ export const jobSummarySchema = v.object({
   incomplete: v.exactOptional(v.boolean()),
   /** It has started by itself, and no other job waits for it. Absent otherwise. */
   background: v.exactOptional(v.boolean()),
+  /** It only runs the checks. Absent otherwise. */
+  dryRun: v.exactOptional(v.boolean()),
 });
 
 export type JobProgress = Readonly<v.InferOutput<typeof jobProgressSchema>>;

@@ -7,7 +7,7 @@ import { openCluster } from "../calls/connect.ts";
 import { readMemberNames } from "../calls/host_names.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
-import { exitCodes } from "../exit.ts";
+import { CommandError, exitCodes } from "../exit.ts";
 import { submitJob } from "../jobs.ts";
 import { withRestartOptions } from "../mysql/server.ts";
 import type { Output } from "../output/formats.ts";
@@ -44,13 +44,19 @@ export const restartCommand = command({
       return planOutput(plan, text, true);
     }
     for (const line of text.trimEnd().split("\n")) context.env.report(line);
-    if (!yes) {
+    if (!yes && (await context.services.openSetup()).interactive) {
       const next = "repeat the command and answer yes";
       await requireConfirmation(context, {
         question: "Continue?",
         withoutTerminal: "continue",
         next,
       });
+      // The job makes its own plan, and the answer may have taken long.
+      const current = await planRestart(cluster, request, { date: context.env.date() });
+      if (scopeOf(current) !== scopeOf(plan)) {
+        const message = "Nothing was restarted: the primary or the members to restart have changed";
+        throw new CommandError(message, { next: "repeat the command to see the new plan" });
+      }
     }
     const quiet = context.format !== "table" && context.format !== "wide";
     const outcome = await submitJob(
@@ -63,6 +69,10 @@ export const restartCommand = command({
     return quiet && outcome.code === exitCodes.ok ? planOutput(plan, text, done) : outcome;
   },
 });
+
+function scopeOf({ primary, restart }: RestartPlan): string {
+  return [primary, ...restart.toSorted()].join();
+}
 
 function describePlan(plan: RestartPlan, upgrade: boolean): string {
   const { primary, restart, alreadyRestarted, warnings } = plan;

@@ -104,16 +104,18 @@ async function switchOver(
     const cold = options.warm ? await measureTarget(scaled, plan.to) : [];
     return dryRunOutput({ ...plan, warnings: [...plan.warnings, ...cold] }, names, env.columns);
   }
-  await confirmPlan(context, plan, names, options.yes);
+  const wasAsked = await confirmPlan(context, plan, names, options.yes);
   const report = (line: string) => env.report(names.inText(line));
-  if (options.warm && await warmTarget(scaled, plan.to, { report })) {
+  const planAgain = async ({ leader, to }: SwitchoverPlan) => {
     const now = await gatherWithLeader(cluster, deadlineMs);
-    if (now.view?.leader !== plan.leader) {
-      const message = `Cannot switch over: ${plan.leader} is no longer the primary`;
+    if (now.view?.leader !== leader) {
+      const message = `Cannot switch over: ${leader} is no longer the primary`;
       throw new CommandError(message, { next: "run xenon status" });
     }
-    plan = await planSwitchover(scaled, now, { ...choice, target: plan.to });
-  }
+    return await planSwitchover(scaled, now, { ...choice, target: to });
+  };
+  if (wasAsked) plan = await planAgain(plan);
+  if (options.warm && await warmTarget(scaled, plan.to, { report })) plan = await planAgain(plan);
   const { message, downtimeMs } = await runSwitchover(cluster, plan, {
     deadlineMs,
     timing: env,
@@ -133,17 +135,17 @@ async function switchOver(
   };
 }
 
-/** Asks only at a terminal, but always shows the warnings. */
+/** Asks only at a terminal, but always shows the warnings. Returns whether it has asked. */
 async function confirmPlan(
   context: CommandContext,
   { leader, to, warnings }: SwitchoverPlan,
   names: MemberNames,
   yes: boolean,
-): Promise<void> {
+): Promise<boolean> {
   const lines = warnings.map(({ message }) => names.inText(`${to}: ${message}`));
   if (yes || !(await context.services.openSetup()).interactive) {
     for (const line of lines) context.env.report(`Warning: ${line}`);
-    return;
+    return false;
   }
   const change = `${names.of(leader)} becomes read-only and ${names.of(to)} becomes the primary`;
   await requireConfirmation(context, {
@@ -152,6 +154,7 @@ async function confirmPlan(
     declined: `${names.of(leader)} remains the primary`,
     next: "preview it with --dry-run",
   });
+  return true;
 }
 
 function dryRunOutput(plan: SwitchoverPlan, names: MemberNames, columns: number | null): Output {

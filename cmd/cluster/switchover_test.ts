@@ -32,6 +32,8 @@ interface Place {
   readonly outdated?: readonly (readonly unknown[])[];
   /** The reply to the confirmation prompt; null without a terminal. */
   readonly typed?: string | null;
+  /** Another member becomes the primary while the prompt is open. */
+  readonly changesAtPrompt?: boolean;
   /** What the next leader answers when it refuses. */
   readonly refusal?: string;
   /** The result of warming; without it the agents are too old to warm. */
@@ -122,10 +124,13 @@ async function switchover(words: string, place: Place = {}) {
     return createFakeCluster({ [id]: { kind: "up", status } }).call(id, question, deadline);
   };
   const reported: string[] = [];
+  const ask = () => {
+    if (place.changesAtPrompt) electedAt = env.now();
+    return Promise.resolve(typed);
+  };
   const services = {
     openCluster: () => Promise.resolve({ ...cluster, call }),
-    openSetup: () =>
-      Promise.resolve({ interactive: typed !== null, ask: () => Promise.resolve(typed) }),
+    openSetup: () => Promise.resolve({ interactive: typed !== null, ask }),
   } as unknown as Services;
   const env = createFakeEnvironment({
     readText: () => Promise.resolve("[server]"),
@@ -364,4 +369,14 @@ Deno.test("--timeout extends the calls before and after a switchover", async () 
   };
   assert.match((await switchover("--yes", slow)).stderr, /Cannot ask .* no answer in time/);
   assert.match((await switchover("--yes --timeout 300", slow)).stdout, /Switchover complete/);
+});
+
+Deno.test("cluster switchover refuses if the primary has changed at its prompt", async () => {
+  const { code, stderr, asked } = await switchover(`--to ${second}`, {
+    successors: [able(first), able(second)],
+    typed: "yes",
+    changesAtPrompt: true,
+  });
+  assert.deepEqual([code, asked], [1, []]);
+  assert.match(stderr, /is no longer the primary/);
 });

@@ -2,7 +2,14 @@
 import { dirname } from "node:path";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { processControl, setAgentControl, unitControl } from "../../agent/config/agent_control.ts";
+import {
+  type AgentControl,
+  processControl,
+  setAgentControl,
+  unitControl,
+} from "../../agent/config/agent_control.ts";
+import { parseConfig } from "../../agent/config/config.ts";
+import { parseEndpoint } from "../../agent/config/endpoint.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
 import { locatePaths } from "../../agent/state/config_paths.ts";
 import { unlessMissing, writeAtomically } from "../../lib/files.ts";
@@ -50,11 +57,41 @@ export function leaveClosedDirectory(): void {
 const unitDirectories = ["/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib"];
 
 /** Makes advice name the commands that start and stop the agent on this host. */
-export function adviseForHost(configPath: string, { raft: { stateDirectory } }: Config): void {
+export function adviseForHost(configPath: string, { server, raft }: Config): void {
   const hasUnit = existsSync("/run/systemd/system") &&
     unitDirectories.some((directory) => existsSync(`${directory}/systemd/system/xenon.service`));
   const program = selfCommand(executablePath());
-  setAgentControl(hasUnit ? unitControl : processControl({ program, configPath, stateDirectory }));
+  const { stateDirectory } = raft;
+  const own = hasUnit ? unitControl : processControl({ program, configPath, stateDirectory });
+  const others = new Map<string, AgentControl>();
+  setAgentControl((member = server.id) => {
+    const sharesHost = parseEndpoint(member)?.host === parseEndpoint(server.id)?.host;
+    if (member === server.id || !sharesHost) return own;
+    const control = others.get(member) ??
+      processControl({ program, ...filesOf(member, dirname(configPath)) });
+    others.set(member, control);
+    return control;
+  });
+}
+
+/** For another agent on this host, as in the demo. Placeholders, unless its file is in `directory`. */
+function filesOf(member: string, directory: string) {
+  const attempt = <T>(read: () => T) => {
+    try {
+      return read();
+    } catch {
+      return null;
+    }
+  };
+  for (const { name, isFile } of attempt(() => [...Deno.readDirSync(directory)]) ?? []) {
+    if (!isFile || !name.endsWith(".toml")) continue;
+    const configPath = `${directory}/${name}`;
+    const parsed = attempt(() => parseConfig(Deno.readTextFileSync(configPath)));
+    if (parsed?.kind === "config" && parsed.config.server.id === member) {
+      return { configPath, stateDirectory: parsed.config.raft.stateDirectory };
+    }
+  }
+  return { configPath: "ITS_CONFIG", stateDirectory: "ITS_META_DATADIR" };
 }
 
 async function readText(path: string): Promise<string | undefined> {

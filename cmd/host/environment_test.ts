@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
-import { executablePath, selfCommand, writePrivate } from "./environment.ts";
+import { agentControl, setAgentControl, unitControl } from "../../agent/config/agent_control.ts";
+import { parseConfig } from "../../agent/config/config.ts";
+import { adviseForHost, executablePath, selfCommand, writePrivate } from "./environment.ts";
 
 async function inDirectory(test: (directory: string) => Promise<void>): Promise<void> {
   const directory = await Deno.makeTempDir({ prefix: "xenon-private-" });
@@ -72,3 +74,24 @@ Deno.test("programs start from a working directory that the user cannot enter", 
     await Deno.chmod(directory, 0o700);
     assert.ok(success, new TextDecoder().decode(stderr));
   }));
+
+Deno.test("advice starts another agent on this host with its own configuration", async () => {
+  await inDirectory(async (directory) => {
+    const textOf = (port: number) =>
+      `[server]\nendpoint = "127.0.0.1:${port}"\n[raft]\nmeta-datadir = "/meta${port}"\n` +
+      '[replication]\nuser = "repl"\npasswd = "password"\n';
+    await Deno.writeTextFile(`${directory}/a.toml`, textOf(8801));
+    await Deno.writeTextFile(`${directory}/b.toml`, textOf(8802));
+    const own = parseConfig(textOf(8801));
+    assert.ok(own.kind === "config", JSON.stringify(own));
+    adviseForHost(`${directory}/a.toml`, own.config);
+    try {
+      assert.ok(agentControl("127.0.0.1:8802").start.includes(`--config ${directory}/b.toml`));
+      assert.match(agentControl("127.0.0.1:8802").stop, /\/meta8802\/agent\.lock/);
+      assert.match(agentControl("127.0.0.1:8803").start, /--config ITS_CONFIG/);
+      assert.equal(agentControl("192.0.2.2:8801"), agentControl());
+    } finally {
+      setAgentControl(() => unitControl);
+    }
+  });
+});

@@ -191,7 +191,7 @@ function hideLiterals(text: string): string {
 
 const name = "'[^']*'(?:@'[^']*')?";
 const objects =
-  "channel|column|database|directory|file|for|host|library|plugin|table|user|variable";
+  "channel|column|database|directory|file|for|host|library|plugin|server on|table|user|variable";
 /**
  * The start of a message whose quotes are only apostrophes, or names after the kind of their object:
  * `Can't open shared library 'a.so'`, or `Unknown column 'a' in 'field list'`.

@@ -72,6 +72,7 @@ Deno.test("shownMessage() keeps apostrophes, and the names of objects", () => {
   for (
     const message of [
       "Plugin 'clone' is not loaded",
+      "Clone Donor Error: Connect failed: 2003 : Can't connect to MySQL server on 'db2:3306' (111).",
       "Can't open shared library '/usr/lib/mysql/plugin/auth_pam.so' (errno: 2 No such file)",
       "Can't create database '/db/copy'; database exists",
       "Can't create/write to file '/db/copy/ibdata1' (OS errno 28 - No space left on device)",

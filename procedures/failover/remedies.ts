@@ -13,9 +13,10 @@ import { listed, oneLine } from "../../agent/diagnosis/cluster/text.ts";
 import type { LeaderState } from "./plan.ts";
 
 /** A member without an agent can always be evicted. */
-function giveUp(nodes: string, to: string): string {
-  const stop = `run "${agentControl().stop}" there`;
-  return `to give up what exists only on ${nodes}, ${stop}, then: ${forced(to)}`;
+function giveUp(nodes: readonly string[], to: string): string {
+  const stops = new Set(nodes.map((node) => `"${agentControl(node).stop}"`));
+  const stop = `run ${listed([...stops], "and")} there`;
+  return `to give up what exists only on ${listed(nodes, "and")}, ${stop}, then: ${forced(to)}`;
 }
 
 function forced(to: string): string {
@@ -46,13 +47,13 @@ function remedyWithLeader(cluster: ClusterView, leader: string, to: string): str
   if (leader !== to) {
     const retry = `if ${leader} is lost, retry in a few seconds`;
     if (mayAcceptWrites(cluster)) return `${retry}; otherwise run xenon why on that host`;
-    return `${retry}; if it runs and accepts no writes, then ${giveUp(leader, to)}`;
+    return `${retry}; if it runs and accepts no writes, then ${giveUp([leader], to)}`;
   }
   const lossless = "repair a replica as xenon why advises";
   const replicas = statusesOf(cluster.nodes)
     .filter(({ id, role }) => id !== to && role !== "WITNESS").map(({ id }) => id);
   if (replicas.length === 0 || mayAcceptWrites(cluster)) return lossless;
-  return `${lossless}; or, ${giveUp(listed(replicas, "and"), to)}`;
+  return `${lossless}; or, ${giveUp(replicas, to)}`;
 }
 
 export function failoverRemedy(
@@ -69,9 +70,10 @@ export function failoverRemedy(
   if (mayAcceptWrites(cluster)) return primaryMayRun;
   if (node === to) {
     if (alternative === undefined && (reason === "gtids_reset" || reason === "binlog_closed")) {
+      const { stop, startAndWait } = agentControl(to);
       return "bring back another member. Only if all are permanently lost and powered off, give up " +
-        `their later writes and start a new cluster on ${to}: ${agentControl().stop} && ` +
-        `xenon cluster leave --force && ${agentControl().startAndWait} && xenon cluster add ${to} --alone`;
+        `their later writes and start a new cluster on ${to}: ${stop} && ` +
+        `xenon cluster leave --force && ${startAndWait} && xenon cluster add ${to} --alone`;
     }
     const own = statusesOf(cluster.nodes).find(({ id }) => id === to);
     if (alternative === undefined && own?.mysqld.awaitsLeader) return startForPlan(to);
@@ -83,7 +85,7 @@ export function failoverRemedy(
   const lossless = (name === "survivor_ahead" || name === "survivor_has_unlogged") && stands
     ? `promote that node instead: ${forced(node)}`
     : `${repair(cluster, node, reason)}, and retry`;
-  return `${lossless}; or, ${giveUp(node, to)}`;
+  return `${lossless}; or, ${giveUp([node], to)}`;
 }
 
 /** What to do instead of a failover while there is a leader. */

@@ -50,7 +50,7 @@ export async function startServers(
           `Nothing was changed: MySQL on ${node} runs, but does not respond yet`,
           {
             next: "wait for its start and retry. If it hangs, first run xenon mysql kill there; " +
-              `to give up its data, ${agentControl().stop}`,
+              `to give up its data, ${agentControl(node).stop}`,
           },
         );
       }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { withCluster } from "./cluster.ts";
 import "./account_cases.ts";
 import "./advice_cases.ts";
+import "./api_cases.ts";
 import "./cluster_set_cases.ts";
 import "./config_cases.ts";
 import "./duty_cases.ts";

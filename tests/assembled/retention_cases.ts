@@ -119,7 +119,7 @@ function removeBackupData({ primary }: AssembledCluster): void {
 }
 
 /** It has a backup already, because a fake server cannot be copied. */
-async function addRepository({ primary, members }: AssembledCluster): Promise<void> {
+export async function addRepository({ primary, members }: AssembledCluster): Promise<void> {
   const { network } = primary.host;
   const path = `${network.directory}/repository`;
   Deno.mkdirSync(path);

@@ -70,9 +70,6 @@ const awaitVote: Problem = {
 };
 
 const unreachable = {
-  get gone() {
-    return remedy("start the agent on that host", agentControl().start);
-  },
   late: { message: "check that its host is up and its agent is not frozen or overloaded" },
   unreachable: { message: "restore its host or the network to it, then start its agent" },
 } as const;
@@ -209,7 +206,7 @@ function lostStateRemedy(status: NodeStatus, view: NodeStatus): Remedy {
 }
 
 function leaveOtherCluster(id: string, member: string): Remedy {
-  const { stop, startAndWait } = agentControl();
+  const { stop, startAndWait } = agentControl(id);
   const what = `it is in another cluster than ${member}. If ${member} has the right data, run ` +
     `"${commands.add(id).line}" there, after this on ${id}`;
   return remedy(what, `${stop} && xenon cluster leave --force && ${startAndWait}`);
@@ -231,7 +228,10 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
       return [{ name: "agent_refuses", message: oneLine(node.failed.message), state }];
     }
     const onlyFromHere = isUnreachableOnlyFromHere(cluster, node);
-    return [{ name: `agent_${how}`, ...onlyFromHere ? checkPath : unreachable[how], state }];
+    const advice = how === "gone"
+      ? remedy("start the agent on that host", agentControl(node.id).start)
+      : unreachable[how];
+    return [{ name: `agent_${how}`, ...onlyFromHere ? checkPath : advice, state }];
   }
   const { ok: status } = node;
   const view = cluster.view ?? status;

@@ -50,15 +50,30 @@ function redactText(text: string, path: string): string {
   return start === null ? text : text.slice(0, start) + redacted;
 }
 
-/** For a result of `node.settings`: an operator's hook command may contain a password. */
-export function hideCommands(answer: CallResult): CallResult {
-  if ("failed" in answer) return answer;
-  const decoded = decodeResult("node.settings", answer.ok);
-  if ("failed" in decoded) return decoded;
-  const settings = decoded.ok.settings.map((setting) =>
-    isHookName(setting.key) && setting.value ? { ...setting, value: "(hidden)" } : setting
-  );
-  return { ok: { settings } };
+/**
+ * For results of `node.settings`: an operator's hook command may contain a password. Different
+ * commands for one key are numbered, so that members can be compared. A hash would allow guessing.
+ */
+export function commandHider(): (answer: CallResult) => CallResult {
+  const seen = new Map<string, unknown[]>();
+  function labelOf(name: string, command: unknown): string {
+    const commands = seen.get(name) ?? [];
+    if (!commands.includes(command)) commands.push(command);
+    seen.set(name, commands);
+    const number = commands.indexOf(command) + 1;
+    return number === 1 ? "(hidden)" : `(hidden, variant ${number})`;
+  }
+  return (answer) => {
+    if ("failed" in answer) return answer;
+    const decoded = decodeResult("node.settings", answer.ok);
+    if ("failed" in decoded) return decoded;
+    const settings = decoded.ok.settings.map((setting) => {
+      const { section, key, value } = setting;
+      if (!isHookName(key) || !value || value === "nop") return setting;
+      return { ...setting, value: labelOf(`${section}.${key}`, value) };
+    });
+    return { ok: { settings } };
+  };
 }
 
 function withoutHookOutput(text: string): string {
@@ -68,6 +83,7 @@ function withoutHookOutput(text: string): string {
 /** The same agents, with every reply redacted. */
 export function redactingCluster(cluster: Cluster): Cluster {
   const redact = <T>(value: T) => withoutRowValues(value) as T;
+  const hideCommands = commandHider();
   return {
     ...cluster,
     history: async () => redact(await cluster.history?.() ?? []),

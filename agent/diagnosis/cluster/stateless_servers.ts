@@ -136,7 +136,7 @@ function newCluster(
     others && `This loses the transactions that only ${others} has, so compare the servers first. `,
     since && `This may lose ALL WRITES SINCE ${since}. `,
   ].join("");
-  const { stop, startAndWait } = agentControl();
+  const { stop, startAndWait } = agentControl(id);
   const leave = cluster === null ? [] : [stop, "xenon cluster leave --force", startAndWait];
   // The operator stops only the receiver. The applier continues, so that nothing in the relay log
   // is lost.

@@ -86,11 +86,11 @@ const tab = (page: Page, name: string) => page.getByRole("link", { name, exact: 
 const showsPrimary = (page: Page, { id }: ClusterNode) =>
   page.locator(".node.primary.ok", { hasText: id }).waitFor();
 
-async function confirm(page: Page, name: string): Promise<void> {
+async function confirm(page: Page, name: string, state = "Done"): Promise<void> {
   const dialog = page.getByRole("dialog");
   await dialog.getByText("Dry run passed").waitFor();
   await dialog.getByRole("button", { name }).click();
-  await dialog.getByText("Done", { exact: true }).waitFor();
+  await dialog.getByText(state, { exact: true }).waitFor();
   await page.keyboard.press("Escape");
 }
 
@@ -154,7 +154,7 @@ async function backup({ page }: Scene) {
   await page.locator(".range .mark").waitFor();
   await page.getByRole("progressbar").waitFor({ state: "detached" });
   await page.getByRole("button", { name: "Back up now" }).click();
-  await confirm(page, "Start the backup");
+  await confirm(page, "Start the backup", "Running");
   await page.getByRole("progressbar").waitFor();
   await page.locator(".range .mark").nth(1).waitFor();
   await assertAccessible(page, "backups");
@@ -212,7 +212,7 @@ async function brokenReplica({ cluster, page, home }: Scene) {
   assert.equal(await page.locator("img").count(), 0);
   await assertAccessible(page, "node");
   await page.getByRole("button", { name: "Rebuild…" }).click();
-  await confirm(page, `Rebuild ${replica.id}`);
+  await confirm(page, `Rebuild ${replica.id}`, "Running");
   await page.getByRole("progressbar").waitFor();
   await tab(page, "Overview");
   await heading(page, "Healthy");

@@ -18,6 +18,9 @@ export function launchBrowser(): Promise<Browser> {
 export async function openPage(browser: Browser, url: string, errors: string[]): Promise<Page> {
   const context = await browser.newContext({
     viewport: { width: widths.desktop, height: 720 },
+    // Not the zone of the agents.
+    timezoneId: "Asia/Tokyo",
+    locale: "en-US",
     // The browser does not know the CA of a test cluster.
     ignoreHTTPSErrors: true,
   });

@@ -14,6 +14,7 @@ import type { JobJournal, JobRecord } from "./job_journal.ts";
 import { advance, type Meter, shown } from "../../../operations/backup/job_meter.ts";
 import type { Clock, JobView, Log } from "../../../ports.ts";
 import {
+  dryRunsKeptMax,
   jobLineLengthMax,
   jobLinesMax,
   type JobPage,
@@ -52,7 +53,7 @@ export interface JobsOptions {
   readonly journal: JobJournal;
   readonly clock: Clock;
   readonly log: Log;
-  /** Local time in ISO format, for display only. */
+  /** ISO 8601 in UTC, for display only. */
   readonly date: () => string;
   readonly kinds: Readonly<Record<string, JobKind>>;
 }
@@ -77,7 +78,12 @@ export class Jobs {
 
   /** Reads the journal. `resume` continues an unfinished job. */
   static async open(options: JobsOptions): Promise<Jobs> {
-    return new Jobs(options, await options.journal.read());
+    const records = (await options.journal.read()).map((record) => ({
+      ...record,
+      startedAt: withZone(record.startedAt),
+      endedAt: record.endedAt && withZone(record.endedAt),
+    }));
+    return new Jobs(options, records);
   }
 
   /** The running job, or one that an earlier agent process left unfinished; otherwise null. */
@@ -300,8 +306,11 @@ export class Jobs {
   }
 
   async #forgetOld(): Promise<void> {
-    const old = this.#records.slice(0, Math.max(0, this.#records.length - jobsKeptMax));
-    this.#records = this.#records.slice(old.length);
+    const old = [
+      ...this.#records.filter((record) => !isDryRun(record)).slice(0, -jobsKeptMax),
+      ...this.#records.filter(isDryRun).slice(0, -dryRunsKeptMax),
+    ];
+    this.#records = this.#records.filter((record) => !old.includes(record));
     for (const { number } of old) await this.#options.journal.forget(number);
   }
 
@@ -365,8 +374,15 @@ export class Jobs {
       progress: meter && shown(meter, this.#bytesDone),
       ...record.incomplete && { incomplete: true },
       ...isBackground(record) && { background: true },
+      ...isDryRun(record) && { dryRun: true },
     };
   }
+}
+
+/** Releases up to 0.9.0 stored this host's local time, such as "2026-11-23 15:58:33". */
+function withZone(time: string): string {
+  const ms = /^[\d-]+ [\d:]+$/.test(time) ? Date.parse(time.replace(" ", "T")) : NaN;
+  return Number.isNaN(ms) ? time : new Date(ms).toISOString();
 }
 
 function isDryRun({ request }: JobRecord): boolean {

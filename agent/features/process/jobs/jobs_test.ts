@@ -25,16 +25,19 @@ function memoryFiles(): JobFiles & { readonly texts: Map<string, string> } {
 
 interface Stage {
   readonly files?: JobFiles;
+  readonly date?: string;
   readonly run: JobKind["run"];
 }
 
-function openJobs({ files = memoryFiles(), run }: Stage): Promise<Jobs> {
+function openJobs(
+  { files = memoryFiles(), run, date = "2026-01-01T00:00:00Z" }: Stage,
+): Promise<Jobs> {
   const kind: JobKind = { accept: (request) => request as Json, run };
   return Jobs.open({
     journal: new JobJournal(files, "/state"),
     clock: { now: () => 0, after: () => () => {} },
     log: { write: () => {} },
-    date: () => "2026-01-01T00:00:00",
+    date: () => date,
     kinds: { copy: kind, rebuild: kind, follow: kind },
   });
 }
@@ -248,4 +251,28 @@ Deno.test("a failed dry run or follow is not the node's last error", async () =>
   await jobs.submit("follow", {});
   assert.equal((await ended(jobs)).job.state, "failed");
   assert.equal(jobs.view.lastError, "");
+});
+
+Deno.test("dry runs are marked, and displace no real job", async () => {
+  const jobs = await openJobs({ run: () => Promise.resolve("done") });
+  for (const request of [{}, ...Array(30).fill({ dryRun: true })]) {
+    await jobs.submit("rebuild", request);
+    await ended(jobs);
+    await jobs.stop();
+  }
+  assert.deepEqual(jobs.list().map(({ number, dryRun }) => [number, dryRun]), [
+    ...[31, 30, 29, 28, 27].map((number) => [number, true]),
+    [1, undefined],
+  ]);
+});
+
+Deno.test("the local times that earlier releases stored are listed in UTC", async () => {
+  const files = memoryFiles();
+  const run = () => Promise.resolve("done");
+  const earlier = await openJobs({ files, run, date: "2026-11-23 15:58:33" });
+  await earlier.submit("copy", {});
+  await earlier.stop();
+  const [job] = (await openJobs({ files, run })).list();
+  const time = new Date(2026, 10, 23, 15, 58, 33).toISOString();
+  assert.deepEqual([job?.startedAt, job?.endedAt], [time, time]);
 });

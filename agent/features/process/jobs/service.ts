@@ -3,7 +3,6 @@ import type { AgentContext } from "../../context.ts";
 import { JobJournal } from "./job_journal.ts";
 import { type JobKind, Jobs } from "./jobs.ts";
 import { list, read, remove, writeDurably } from "../../../host/files.ts";
-import { localTime } from "../../mysql/server/server.ts";
 
 /** No job runs before `resume`. */
 export async function openJobs(
@@ -17,7 +16,7 @@ export async function openJobs(
     ),
     clock: context.clock,
     log: context.log,
-    date: localTime,
+    date: () => new Date().toISOString(),
     kinds,
   });
 }

@@ -6,6 +6,7 @@ import {
   gatherCluster,
   refuseTooOld,
   roundDeadlineMs,
+  statusesOf,
 } from "../../../diagnosis/cluster/gather.ts";
 import { endPause, pauseLines, startPause } from "../../../operations/pause.ts";
 import { Refusal } from "../../../transport/rpc/agents.ts";
@@ -14,6 +15,8 @@ import {
   planSwitchover,
   runSwitchover,
 } from "../../../operations/switchover.ts";
+import { requireSameVersion } from "../../../operations/versions.ts";
+import { assessCluster } from "../../../diagnosis/cluster/verdict.ts";
 import { coldLines } from "../../../operations/warm.ts";
 import { oneLine } from "../../../diagnosis/cluster/text.ts";
 import { type ApiContext, type Handlers, requireMember, resultOf } from "./context.ts";
@@ -24,7 +27,7 @@ import { encodeSubmitParams } from "../../../schemas/jobs.ts";
 const deadlineMs = 30_000;
 const pollMs = 200;
 
-type Outcome = Pick<ActionResult, "messages"> & Partial<Pick<ActionResult, "ok" | "job">>;
+type Outcome = Pick<ActionResult, "messages"> & Partial<Pick<ActionResult, "ok" | "job" | "plan">>;
 
 /** Decides by the current status, never a cached one. A dry run reports a refusal as its result. */
 async function act(
@@ -48,9 +51,10 @@ async function act(
 }
 
 export const actions = {
-  switchover: (context, { to, force, dryRun }) =>
+  switchover: (context, { to, force, term, dryRun }) =>
     act(context, dryRun, async (gathered) => {
       const { cluster, clock } = context;
+      requireTerm(gathered, term);
       if (to !== undefined) requireMember(gathered, to);
       const options = { target: to, force, asksAll: dryRun, timing: clock };
       const plan = await planSwitchover(cluster, gathered, options);
@@ -64,6 +68,7 @@ export const actions = {
             ...warnings,
             ...coldLines(gathered),
           ],
+          plan: { term: plan.term, to: plan.to },
         };
       }
       const { message } = await runSwitchover(cluster, plan, { deadlineMs, timing: clock });
@@ -88,8 +93,9 @@ export const actions = {
       return { messages: pauseLines(await endPause(context.cluster, gathered, options)) };
     }),
 
-  rebuild: (context, { node, from = null, force, dryRun }) =>
+  rebuild: (context, { node, from = null, force, term, dryRun }) =>
     act(context, dryRun, async (gathered) => {
+      requireTerm(gathered, term);
       for (const id of [node, from ?? node]) requireMember(gathered, id);
       const params = encodeSubmitParams("rebuild", { from, force, dryRun });
       const answer = await callPeer(context.cluster, node, {
@@ -98,19 +104,29 @@ export const actions = {
         deadlineMs,
       });
       const job = { node, number: resultOf(node, answer).number };
-      if (dryRun) return { job, ...await dryRunResult(context, job) };
+      const plan = { term: gathered.view?.term ?? 0 };
+      if (dryRun) return { job, plan, ...await dryRunResult(context, job) };
       return { job, messages: [`The rebuild of ${node} has started as job ${job.number}`] };
     }),
 
   backup: (context, { kind, full, dryRun }) =>
-    act(context, dryRun, async ({ view }) => {
+    act(context, dryRun, async (gathered) => {
       const { cluster } = context;
+      const { view, nodes } = gathered;
       const leader = view?.role === "LEADER" ? view.id : cluster.local;
       const what = kind === "drill" ? "restore drill" : "backup";
       const call = { params: {}, deadlineMs };
       if (dryRun) {
         const status = await callPeer(cluster, leader, { ...call, method: "backup.status" });
         const location = usableRepository(resultOf(leader, status), kind);
+        // The other members keep the last primary's view of the repository.
+        if (view?.role !== "LEADER") {
+          const { message } = assessCluster(gathered);
+          throw new Refusal(`Cannot start a ${what} without a primary. ${message}`, {
+            next: "run xenon why",
+          });
+        }
+        requireSameVersion(statusesOf(nodes));
         return { messages: [`Dry run: a ${what} would start, with the repository ${location}`] };
       }
       const started = await callPeer(cluster, leader, {
@@ -133,6 +149,16 @@ export const actions = {
       return { job: { node, number }, messages: [`Job ${number} on ${node} is being canceled`] };
     }),
 } satisfies Partial<Handlers>;
+
+/** What a dry run has shown holds only under the same primary. */
+function requireTerm(gathered: ClusterView, term: number | undefined): void {
+  if (term === undefined || term === (gathered.view?.term ?? 0)) return;
+  const { message } = assessCluster(gathered);
+  throw new Refusal("Nothing was changed, because there was an election after the dry run", {
+    details: [message],
+    next: "repeat the dry run",
+  });
+}
 
 /** Returns the repository's location. */
 function usableRepository({ repository }: BackupStatus, kind: RepositoryJobKind): string {

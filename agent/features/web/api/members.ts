@@ -1,5 +1,5 @@
 /** How the API calls the members: this agent in memory, and the others over the connections that heartbeats use too. */
-import { hideCommands } from "../../../diagnosis/cluster/redaction.ts";
+import { commandHider } from "../../../diagnosis/cluster/redaction.ts";
 import type { Clock } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { Cluster, KnownMembers } from "../../../transport/rpc/agents.ts";
@@ -38,6 +38,7 @@ export function createMembers(options: MembersOptions): Cluster {
   const limit = (perKeyMax: number) => createSlots({ max: Infinity, perKeyMax });
   const slots = { reads: limit(readsPerMemberMax), changes: limit(changesPerMemberMax) };
   const inFlight = new Map<string, Promise<CallResult>>();
+  const hideCommands = commandHider();
   async function send(id: string, call: TimedRequest): Promise<CallResult> {
     const answer = await (id === self ? callSelf(options, call) : peers.call(id, call, call));
     return call.method === "node.settings" ? hideCommands(answer) : answer;

@@ -149,6 +149,7 @@ async function nodeDetails(
     gtids: null,
     errant: null,
     settings: [],
+    settingsCompared: false,
     log: [],
     errors: [],
   };
@@ -183,6 +184,12 @@ async function nodeDetails(
       tables: report.tables,
     },
     settings: compareSettings(settings.values, primarySettings?.values ?? new Map()),
+    settingsCompared: [
+      settings.agent,
+      ...node.ok.role === "WITNESS" ? [] : [settings.mysqld],
+      primarySettings?.agent,
+      primarySettings?.mysqld,
+    ].every((answer) => answer && "ok" in answer),
     log: lines.slice(Math.max(0, lines.length - logLines)).map(({ line }) => line),
     errors: errorsIn(parts),
   };
