@@ -112,10 +112,11 @@ function Progress(
 function StartedJob({ node, number }: NonNullable<ActionResult["job"]>) {
   const path = `/nodes/${encodeURIComponent(node)}/jobs/${number}`;
   const resource = useResource<{ job: Job }>(path, jobRefreshMs);
+  const isRunning = (resource.data?.job.state ?? "running") === "running";
   return (
     <div class="stack tight">
       <Loaded resource={resource}>{({ job }) => <JobState job={job} />}</Loaded>
-      <p class="note muted">Closing this dialog does not stop a job.</p>
+      {isRunning && <p class="note muted">Closing this dialog does not stop the job.</p>}
     </div>
   );
 }

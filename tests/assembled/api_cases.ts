@@ -45,7 +45,7 @@ apiTest("an election after the dry run refuses its plan", async (cluster) => {
 });
 
 apiTest(
-  "API: different hooks are listed, and are unknown without a primary",
+  "different hooks are listed, and are unknown without a primary",
   async (cluster) => {
     const { primary, replica, other } = cluster;
     const ask = await logIn(replica);
@@ -73,9 +73,11 @@ apiTest("the dry run of a backup fails without a primary", async (cluster) => {
   const ask = await logIn(replica);
   const passes = async () => (await ask<ActionResult>("/backup", { dryRun: true })).body.ok;
   await waitFor(passes, "the dry run fails");
-  await pause(70_000);
+  // The replica copies the primary's view of the repository.
+  await pause(10_000);
   for (const member of [other, primary]) await member.stopAgent();
   await replica.waitForStatus(({ leader }) => !leader);
-  assert.equal(await passes(), false);
+  const { ok, messages } = (await ask<ActionResult>("/backup", { dryRun: true })).body;
+  assert.ok(!ok && messages[0]?.includes("without a primary"), messages.join());
   for (const member of [other, primary]) await member.startAgent();
 });

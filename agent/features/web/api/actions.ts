@@ -117,8 +117,6 @@ export const actions = {
       const what = kind === "drill" ? "restore drill" : "backup";
       const call = { params: {}, deadlineMs };
       if (dryRun) {
-        const status = await callPeer(cluster, leader, { ...call, method: "backup.status" });
-        const location = usableRepository(resultOf(leader, status), kind);
         // The other members keep the last primary's view of the repository.
         if (view?.role !== "LEADER") {
           const { message } = assessCluster(gathered);
@@ -126,6 +124,8 @@ export const actions = {
             next: "run xenon why",
           });
         }
+        const status = await callPeer(cluster, leader, { ...call, method: "backup.status" });
+        const location = usableRepository(resultOf(leader, status), kind);
         requireSameVersion(statusesOf(nodes));
         return { messages: [`Dry run: a ${what} would start, with the repository ${location}`] };
       }
