@@ -40,6 +40,7 @@ Deno.test({
     await t.step("times are in the browser's zone", () => times(scene));
     await t.step("other hooks and a pending restart of the agent appear", () => settings(scene));
     await t.step("a switchover is refused after another one", () => overtaken(scene));
+    await t.step("a primary that is elected again appears", () => electedAgain(scene));
     await t.step("a diverged replica can be rebuilt, and a failure appears", () => rebuild(scene));
     await t.step("without a quorum, nothing looks possible", () => outage(scene));
     assert.deepEqual(errors, []);
@@ -178,6 +179,18 @@ async function overtaken(scene: Scene) {
   await dialog.getByText(/^Dry run (passed|failed)$/).waitFor();
   await cluster.waitHealthy();
   await home.xenonOk("switchover", "--to", home.id, "--yes");
+}
+
+async function electedAgain(scene: Scene) {
+  const { cluster, page, home } = scene;
+  await cluster.waitHealthy();
+  await home.xenonOk("cluster", "pause");
+  await open(scene);
+  await home.signalServer("SIGKILL");
+  await page.getByRole("region", { name: "Recent failover" })
+    .getByText(`${home.id} was elected again`).waitFor();
+  await cluster.waitForPrimary();
+  await home.xenonOk("cluster", "resume");
 }
 
 async function outage(scene: Scene) {
