@@ -2806,7 +2806,7 @@ import * as v4 from "valibot";
 
 // mysql/client/client_error.ts
 var name2 = "'[^']*'(?:@'[^']*')?";
-var objects = "channel|column|database|directory|file|for|host|library|plugin|table|user|variable";
+var objects = "channel|column|database|directory|file|for|host|library|plugin|server on|table|user|variable";
 var namesOnly = new RegExp(`^(?:\\b(?:${objects}):? ${name2}(?:(?:,| in )${name2})*|n't\\b|(?!\\b0x)[^'"])*`, "i");
 
 // mysql/accounts/clone_privileges.ts
@@ -5465,7 +5465,7 @@ var jobSummarySchema = v28.object({
   step: text6,
   /** radondb/xenon's value for the Backup column: NONE, BACKUPING, APPLYLOGGING or CANCELED. */
   word: text6,
-  /** Local time in ISO form. */
+  /** ISO 8601 in UTC. The previous release sends its local time, without a zone. */
   startedAt: text6,
   endedAt: v28.nullable(text6),
   /** The last log line, or the error. */
@@ -5474,7 +5474,9 @@ var jobSummarySchema = v28.object({
   /** The result lacks rows, or they were not checked. Absent otherwise. */
   incomplete: v28.exactOptional(v28.boolean()),
   /** It has started by itself, and no other job waits for it. Absent otherwise. */
-  background: v28.exactOptional(v28.boolean())
+  background: v28.exactOptional(v28.boolean()),
+  /** It only runs the checks. Absent otherwise. */
+  dryRun: v28.exactOptional(v28.boolean())
 });
 var jobListSchema = v28.object({
   jobs: v28.pipe(v28.array(jobSummarySchema), v28.maxLength(100))
@@ -7176,6 +7178,7 @@ __export(schemas_exports, {
   jobsSchema: () => jobsSchema,
   nodeDetailsSchema: () => nodeDetailsSchema,
   nodeId: () => nodeId,
+  plannedTerm: () => plannedTerm,
   rpcAnswerSchema: () => rpcAnswerSchema,
   samplesSchema: () => samplesSchema,
   whoamiSchema: () => whoamiSchema,
@@ -7405,6 +7408,7 @@ var nodeDetailsSchema = v39.object({
     primaryValue: settingValue,
     differs: v39.boolean()
   }))),
+  settingsCompared: about("False if settings of this member or of the primary are unknown, so that more may differ", v39.boolean()),
   log: about("The newest lines of the agent's log", list3(text10)),
   errors: about("The parts that could not be read, and why", list3(text10))
 });
@@ -7416,6 +7420,7 @@ var backupsSchema = v39.object({
   repository: about("Null if no repository is configured. Its times are milliseconds since 1970", v39.nullable(repositoryStatusSchema))
 });
 var dryRun = about("Run the checks and change nothing", v39.optional(v39.boolean(), false));
+var plannedTerm = about("Refuse the action unless the cluster is still in this election term", v39.optional(v39.pipe(v39.number(), v39.safeInteger(), v39.minValue(0))));
 var actionSchema = v39.object({
   ok: about("False only if a dry run found that the action would be refused", v39.boolean()),
   dryRun: v39.boolean(),
@@ -7423,6 +7428,10 @@ var actionSchema = v39.object({
   job: about("The job that was started", v39.nullable(v39.object({
     node: nodeId,
     number: v39.number()
+  }))),
+  plan: v39.exactOptional(about("Of a dry run: keys to add to the real request, so that a change of primary refuses it", v39.object({
+    term: v39.number(),
+    to: v39.exactOptional(nodeId)
   })))
 });
 var rpcAnswerSchema = v39.variant("kind", [
@@ -7520,9 +7529,10 @@ function decodeRelayed(body) {
 
 // agent/api/routes.ts
 var apiPrefix = "/api/v1";
-var { nodeId: node, dryRun: dryRun2 } = schemas_exports;
+var { nodeId: node, dryRun: dryRun2, plannedTerm: term } = schemas_exports;
 var input = v40.strictObject;
 var integer7 = (min, max) => v40.pipe(v40.number(), v40.integer(), v40.minValue(min), v40.maxValue(max));
+var force = v40.optional(v40.boolean(), false);
 var jobNumber2 = integer7(1, Number.MAX_SAFE_INTEGER);
 var read2 = {
   method: "GET",
@@ -7638,7 +7648,8 @@ var routes = {
     summary: "Promote a replica, by default the best candidate",
     input: input({
       to: v40.optional(node),
-      force: v40.optional(v40.boolean(), false),
+      force,
+      term,
       dryRun: dryRun2
     })
   },
@@ -7667,7 +7678,8 @@ var routes = {
     input: input({
       node,
       from: v40.optional(node),
-      force: v40.optional(v40.boolean(), false),
+      force,
+      term,
       dryRun: dryRun2
     })
   },
