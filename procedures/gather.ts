@@ -70,7 +70,15 @@ export async function gatherForChange(cluster: Cluster, deadlineMs: number): Pro
 
 /** For a change that is refused without the leader: a late leader gets the change's deadline too. */
 export async function gatherWithLeader(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
-  const gathered = await gatherForChange(cluster, deadlineMs);
+  return await withLateLeader(cluster, await gatherForChange(cluster, deadlineMs), deadlineMs);
+}
+
+/** Asks the leader again if it has not responded in time. */
+export async function withLateLeader<View extends ClusterView>(
+  cluster: Cluster,
+  gathered: View,
+  deadlineMs: number,
+): Promise<View | Gathered> {
   const leader = gathered.nodes.find(({ id }) => id === gathered.view?.leader);
   if (leader === undefined || "ok" in leader || leader.failed.kind !== "timeout") return gathered;
   const answer = await askStatus(cluster, leader.id, deadlineMs);

@@ -3,7 +3,7 @@ import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { callEach } from "../../agent/transport/rpc/calls.ts";
 import type { VerifyReport, VerifySummary } from "../../agent/schemas/verify.ts";
 import { askJobs, valuesIn } from "../../procedures/calls.ts";
-import { gather } from "../../procedures/gather.ts";
+import { busyHostMs, gather, withLateLeader } from "../../procedures/gather.ts";
 import { createCluster } from "../../agent/transport/rpc/agents.ts";
 import { type Gathered, statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { requireSameVersion } from "../../agent/operations/versions.ts";
@@ -83,7 +83,8 @@ async function verifyCluster(
   options: VerifyOptions,
 ): Promise<Outcome> {
   const cluster = await openCluster(context);
-  const gathered = await gather(cluster, readDeadlineMs(context));
+  const first = await gather(cluster, readDeadlineMs(context));
+  const gathered = await withLateLeader(cluster, first, busyHostMs);
   const { node, number } = await chooseJob(cluster, options, gathered, context);
   const agent = createCluster(cluster, node);
   const names = memberNamesOf(gathered);
