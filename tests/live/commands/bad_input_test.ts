@@ -62,7 +62,7 @@ async function damagedState(cluster: Cluster): Promise<void> {
     const result = await node.xenon(["agent"]);
     assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
     assert.ok(result.stderrTail.includes(`"${node.statePath}"`));
-    assert.match(result.stderrTail, /cluster remove/);
+    assert.match(result.stderrTail, /join --replace/);
     assert.equal(node.state(), damaged);
   }
 }
