@@ -57,7 +57,7 @@ async function checkFormats(mysqld: string, encrypts: boolean): Promise<void> {
       lines.join("\n"),
     );
     assert.equal(
-      /Not checked \(encrypted\): shop\/\w+.ibd and 1 more/.test(lines.join()),
+      /Pages not checked \(encrypted\): shop\/\w+.ibd and 1 more/.test(lines.join()),
       encrypts,
       lines.join("\n"),
     );
