@@ -58,6 +58,8 @@ const commitKnownMs = 3_000;
 export async function restore(context: CommandContext, options: RestoreOptions): Promise<Outcome> {
   const { env, services } = context;
   const { datadir } = options;
+  // The configuration may be ambiguous, and is needed only for the default directory.
+  if (options.stop && options.dir) return await stop(resolve(env.workingDirectory, options.dir));
   const config = await optionalConfig(context, options);
   const usual = `${config === null ? defaultWorkDirectory : workDirectoryOf(config)}/restore`;
   const directory = resolve(env.workingDirectory, datadir ?? options.dir ?? usual);
