@@ -15,7 +15,12 @@ import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
 import { routineKinds } from "../agent/operations/routine_jobs.ts";
 import { formatBytes, formatSeconds } from "../lib/units.ts";
-import { failureOf, isProblem, readJobToEnd } from "../agent/operations/job_pages.ts";
+import {
+  failureOf,
+  isProblem,
+  isShortProblem,
+  readJobToEnd,
+} from "../agent/operations/job_pages.ts";
 import { timeOf } from "../agent/diagnosis/cluster/text.ts";
 import { jobNames } from "../agent/schemas/backup.ts";
 
@@ -149,7 +154,7 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
       },
       onPage(page, dropped) {
         number = page.job.number;
-        problems.push(...page.lines.filter(isProblem));
+        problems.push(...page.lines.filter(quiet ? isProblem : isShortProblem));
         if (quiet) return;
         if (dropped > 0) screen.line(`(${dropped} earlier lines are no longer available)`);
         for (const line of linesToShow(page, following)) screen.line(names.inText(line));
@@ -176,7 +181,7 @@ function linesToShow(
   const repeated = ["failed", "canceled"].includes(job.state) && lines.at(-1) === job.message;
   return (repeated ? lines.slice(0, -1) : lines)
     .filter((_line, index) => showsDetails || !details.includes(from + index))
-    .filter((line) => !isProblem(line) && !hides?.test(line));
+    .filter((line) => !isShortProblem(line) && !hides?.test(line));
 }
 
 function outcomeOf(job: JobSummary, problems: readonly string[], names: MemberNames): Outcome {

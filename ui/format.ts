@@ -24,3 +24,9 @@ export function clockTime(time: number): string {
 export function capitalize(message: string): string {
   return /^[a-z]+[ ,]/.test(message) ? message.charAt(0).toUpperCase() + message.slice(1) : message;
 }
+
+/** Names the dialog's choice in place of the command's option, as in "or use --force". */
+export function withRebuildChoices(message: string): string {
+  const option = /(?:use |(?<=or ))--force( without --discard-old)?/g;
+  return message.replace(option, 'choose "Rebuild anyway"');
+}

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { dateTime, withLocalTimes } from "./format.ts";
+import { dateTime, withLocalTimes, withRebuildChoices } from "./format.ts";
 
 Deno.test("a time in a message is in the browser's zone, but not in a command", () => {
   const time = "2026-11-23 15:58:33Z";
@@ -12,4 +12,12 @@ Deno.test("a time in a message is in the browser's zone, but not in a command", 
 
 Deno.test("a time without a zone is not taken for the browser's", () => {
   assert.equal(dateTime("2026-11-23 15:58:33"), "2026-11-23 15:58:33 in that host's time zone");
+});
+
+Deno.test("a rebuild's advice names the dialog's choice, but a command keeps its option", () => {
+  for (const advice of ["use another donor, or --force", "review them, then use --force"]) {
+    assert.ok(withRebuildChoices(advice).endsWith(' choose "Rebuild anyway"'));
+  }
+  const command = "xenon mysql rebuildme --force";
+  assert.equal(withRebuildChoices(command), command);
 });

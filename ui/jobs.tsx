@@ -1,7 +1,7 @@
 /** Rebuilds, backups and restores, with the progress of those that run. */
 import type { ClusterDocument, Job } from "../agent/api/schemas.ts";
 import { type Resource, useResource } from "./api.ts";
-import { capitalize, dateTime } from "./format.ts";
+import { capitalize, dateTime, withRebuildChoices } from "./format.ts";
 import { Card, State } from "./widgets.tsx";
 import { memberName, withNames } from "./names.ts";
 import { formatBytes, formatElapsed } from "../lib/units.ts";
@@ -47,7 +47,7 @@ export function JobState({ job }: { readonly job: Job }) {
         <State tone={tones[job.state]}>{labels[job.state]}</State>
         <span class="note muted">Job {job.number}, started {dateTime(job.startedAt)}</span>
       </p>
-      <p>{withNames(job.sentence)}</p>
+      <p>{withNames(job.kind === "rebuild" ? withRebuildChoices(job.sentence) : job.sentence)}</p>
       {job.state === "running" && <Progress job={job} />}
     </div>
   );

@@ -1,6 +1,7 @@
 /** The actions that the dashboard offers, as requests to the API. */
 import type { ClusterDocument } from "../agent/api/schemas.ts";
 import type { Action } from "./actions.tsx";
+import { withRebuildChoices } from "./format.ts";
 import { memberName } from "./names.ts";
 
 /** Members with a MySQL server, except `except`, as choices of a field. */
@@ -68,8 +69,7 @@ export function rebuild(cluster: ClusterDocument, node: string): Action {
       label: "If it has changes that the primary lacks, or the cluster needs it",
       choices: [["", "Refuse"], ["force", "Rebuild anyway"]],
     }],
-    reword: (message) =>
-      message.replace(/use --force( without --discard-old)?/g, 'choose "Rebuild anyway"'),
+    reword: withRebuildChoices,
     body: ({ from, force }) => ({ node, ...from && { from }, ...force && { force: true } }),
   };
 }

@@ -68,6 +68,9 @@ function toleratedFailures(count: number) {
   return `${count} ${count === 1 ? "failure" : "failures"}`;
 }
 
+/** The agent's upper bound, which is no prediction. */
+const estimateMsMax = 3_600_000;
+
 function PredictedDowntime({ cluster }: { readonly cluster: ClusterDocument }) {
   const { predictedDowntime, outageIfPrimaryFails, verdict } = cluster;
   const label = "Predicted downtime";
@@ -85,6 +88,9 @@ function PredictedDowntime({ cluster }: { readonly cluster: ClusterDocument }) {
   if (outageIfPrimaryFails) {
     const value = <State tone="warn">Outage</State>;
     return <Fact label={label} value={value} note={`${note}, no failover restores writes`} />;
+  }
+  if (predictedDowntime !== null && predictedDowntime.ms >= estimateMsMax) {
+    return <Fact label={label} value="Unknown" note="A replica makes little or no progress" />;
   }
   const value = predictedDowntime === null ? "Unknown" : formatElapsed(predictedDowntime.ms);
   return <Fact label={label} value={value} note={note} />;

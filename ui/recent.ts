@@ -5,6 +5,10 @@ export type Change = History["changes"][number];
 
 const recentMs = 24 * 3_600_000;
 const endedJobsMax = 10;
+/** The cause of a switchover in the records of the former primary, and of its successor. */
+const switchovers = ["handed_over", "named"];
+/** The primary was stopped on request, and no member could take over. */
+const stopped = "successor_missing";
 
 function isReal({ dryRun }: Job): boolean {
   return !dryRun;
@@ -33,14 +37,14 @@ export function failedRebuilds(jobs: readonly Job[], now: number): readonly Job[
 
 export function kindOf({ previous, primary, cause }: Change) {
   if (cause.name === "founding") return "Bootstrap";
-  if (previous === null || previous === primary) return "Election";
-  return cause.name === "handed_over" ? "Switchover" : "Failover";
+  if (previous === null || previous === primary || cause.name === stopped) return "Election";
+  return switchovers.includes(cause.name) ? "Switchover" : "Failover";
 }
 
 /** The failovers of the last day, including those in which the same member was elected again. */
 export function recentFailovers(changes: readonly Change[], now: number): readonly Change[] {
   return changes.filter(({ previous, cause, at }) =>
-    previous !== null && !["founding", "handed_over"].includes(cause.name) &&
+    previous !== null && !["founding", stopped, ...switchovers].includes(cause.name) &&
     now - Date.parse(at) < recentMs
   );
 }

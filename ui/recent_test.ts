@@ -33,4 +33,6 @@ Deno.test("a crashed primary that is elected again is the newest failover", () =
   const failover = change("a", "b", "silence");
   const changes = [again, change("b", "c", "handed_over"), failover, change(null, "a", "founding")];
   assert.deepEqual(recentFailovers(changes, now), [again, failover]);
+  const planned = [change("a", "b", "named"), change("a", "b", "successor_missing")];
+  assert.deepEqual(recentFailovers(planned, now), []);
 });

@@ -63,9 +63,13 @@ export function requireDone(result: CallResult<JobSummary>): string {
   return result.ok.message;
 }
 
-/** A line that an error would shorten stays in the job's output. */
 export function isProblem(line: string): boolean {
-  return line.startsWith(problemPrefix) && line.length <= problemLengthMax;
+  return line.startsWith(problemPrefix);
+}
+
+/** An error would shorten a longer line, so that stays in the job's output if the output is shown. */
+export function isShortProblem(line: string): boolean {
+  return isProblem(line) && line.length <= problemLengthMax;
 }
 
 /** Several problems get a line each, instead of the message that has them all in one. */

@@ -246,10 +246,15 @@ export function pendingRestartLines({ nodes }: Gathered): readonly string[] {
   const agents = statusesOf(nodes).flatMap(({ id, pendingSettings }) =>
     pendingSettings ? `${id} (${pendingSettings.join(", ")})` : []
   );
+  const restarts = new Set(
+    statusesOf(nodes).flatMap(({ id, pendingSettings }) =>
+      pendingSettings ? agentControl(id).restart : []
+    ),
+  );
   const line = (what: string, where: readonly string[], fix: string) =>
     where.length === 0 ? [] : [`${what} needs a restart on ${listed(where, "and")}: run ${fix}`];
   return [
     ...line("MySQL", members, "xenon cluster restart --pending"),
-    ...line("The agent", agents, `${agentControl().restart} on one host at a time`),
+    ...line("The agent", agents, `${listed([...restarts], "and")} on one host at a time`),
   ];
 }

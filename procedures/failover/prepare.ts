@@ -1,5 +1,4 @@
 /** The first half of a failover: collects what the reachable members have, and decides on a plan. */
-import { agentControl } from "../../agent/config/agent_control.ts";
 import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
 import type { Cluster } from "../../agent/transport/rpc/agents.ts";
 import { mayAcceptWrites } from "../../agent/diagnosis/cluster/conditions.ts";
@@ -79,7 +78,7 @@ async function inventoryFrom(
   to: string,
   isOutage: boolean,
 ): Promise<FailoverInventory> {
-  const giveUp = `, or give up its data with ${agentControl().stop} there`;
+  const giveUp = ", or give up its data by stopping its agent";
   return await callOrRefuse(cluster, {
     node: to,
     method: "cluster.survey",

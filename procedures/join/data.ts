@@ -1,7 +1,7 @@
 /** Compares a joining server's data with the cluster's, and runs the copy and its dry run. */
 import { chooseDonor } from "../../backup/physical/donor.ts";
 import { callEach } from "../../agent/transport/rpc/calls.ts";
-import { failureOf, isProblem } from "../../agent/operations/job_pages.ts";
+import { failureOf, isProblem, isShortProblem } from "../../agent/operations/job_pages.ts";
 import { encodeSubmitParams } from "../../agent/schemas/jobs.ts";
 import { gtidPositions, position } from "../../agent/schemas/positions.ts";
 import type { NodeReplication } from "../../agent/schemas/replication.ts";
@@ -147,6 +147,7 @@ async function follow(host: Copying, number: number, how: { readonly quiet: bool
     params: { number, from: 0 },
     deadlineMs: host.limits.callMs,
   });
-  const { reason, details } = failureOf(job?.message ?? "", lines.filter(isProblem));
+  const problems = lines.filter(how.quiet ? isProblem : isShortProblem);
+  const { reason, details } = failureOf(job?.message ?? "", problems);
   return { reason: `failed: ${reason}`, details };
 }

@@ -67,6 +67,15 @@ apiTest(
   },
 );
 
+apiTest("a refused dry run of a rebuild has each problem once", async ({ primary, replica }) => {
+  const ask = await logIn(replica);
+  const request = { node: primary.id, dryRun: true };
+  const { ok, messages } = (await ask<ActionResult>("/rebuild", request)).body;
+  const problem = messages.find((line) => line.startsWith("problem: "))?.slice("problem: ".length);
+  assert.ok(!ok && problem, messages.join());
+  assert.equal(messages.filter((line) => line.includes(problem)).length, 1);
+});
+
 apiTest("the dry run of a backup fails without a primary", async (cluster) => {
   const { primary, replica, other } = cluster;
   await addRepository(cluster);

@@ -154,9 +154,9 @@ export class Reconciler {
     if (missing?.run === run && this.#options.clock.now() - missing.at < reinstallMs) {
       return this.#lastBlocker;
     }
-    if (refusesWrites(facts) && !this.#mayRetry(JSON.stringify([run, following]))) {
-      return this.#lastBlocker;
-    }
+    // A held replica can change its source only once the leader has judged its relay log.
+    const goal = [run, following, state.leader?.forHeld !== undefined];
+    if (refusesWrites(facts) && !this.#mayRetry(JSON.stringify(goal))) return this.#lastBlocker;
     if (run !== this.#prepared) {
       await this.#options.safeStart?.beforePreparation(facts);
       if (this.#options.interpreter.busy || this.#options.state().role !== "follower") return null;

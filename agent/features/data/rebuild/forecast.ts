@@ -33,7 +33,7 @@ export class RebuildForecast implements Disposable {
   readonly #task: Periodic;
   readonly #reused = new Map<string, { readonly at: number; readonly result: Promise<unknown> }>();
   #hasFailed = false;
-  #donorProblems: readonly string[] = [];
+  #donorCheck: Promise<readonly string[]> = Promise.resolve([]);
 
   constructor(context: AgentContext) {
     this.#context = context;
@@ -153,8 +153,8 @@ export class RebuildForecast implements Disposable {
     const own = await this.#reuse(`tool ${key}`, checkTool, this.#keptMs);
     if (own.length > 0 || id === self) return own;
     // A donor that is streaming would report that, and the result would be reused.
-    if (isCopying) return this.#donorProblems;
-    return this.#donorProblems = await this.#reuse(key, () => method.check(request, control));
+    if (!isCopying) this.#donorCheck = this.#reuse(key, () => method.check(request, control));
+    return await this.#donorCheck;
   }
 
   /** A result is reused until it is too old, or mysqld has restarted. */

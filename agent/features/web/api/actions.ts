@@ -8,6 +8,7 @@ import {
   roundDeadlineMs,
   statusesOf,
 } from "../../../diagnosis/cluster/gather.ts";
+import { isProblem } from "../../../operations/job_pages.ts";
 import { endPause, pauseLines, startPause } from "../../../operations/pause.ts";
 import { Refusal } from "../../../transport/rpc/agents.ts";
 import {
@@ -192,7 +193,8 @@ async function dryRunResult(
   let messages: readonly string[] = [];
   return await pollUntil(clock, { everyMs: pollMs, limitMs: deadlineMs }, async () => {
     const { job, lines } = resultOf(node, await callPeer(cluster, node, call));
-    messages = lines;
+    // The job's last line repeats its problems.
+    messages = lines.some(isProblem) ? lines.filter((line) => line !== job.message) : lines;
     return job.state !== "running" && { ok: job.state === "done", messages };
   }) ?? { ok: false, messages: [...messages, `The checks are still running as job ${number}`] };
 }
