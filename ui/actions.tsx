@@ -37,7 +37,9 @@ const jobRefreshMs = 1_000;
 /** The last dry run of each path. That of a rebuild is a job, and an agent runs one at a time. */
 const dryRuns = new Map<string, Promise<unknown>>();
 
-const OpenAction = createContext<((action: Action) => void) | null>(null);
+type SetAction = (update: (open: Action | null) => Action | null) => void;
+
+const OpenAction = createContext<SetAction | null>(null);
 
 /** Holds the dialog above the pages, so that it stays open while the cluster changes. */
 export function ActionProvider(
@@ -55,7 +57,13 @@ export function ActionProvider(
 /** Renders nothing for a viewer, or while the data is stale. */
 export function ActionButton({ action }: { readonly action: Action }) {
   const open = useContext(OpenAction);
-  return open && <button type="button" onClick={() => open(action)}>{action.title}…</button>;
+  // The choices of its open dialog follow the cluster.
+  useEffect(() => {
+    open?.((shown) =>
+      shown?.title === action.title && shown.confirm === action.confirm ? action : shown
+    );
+  }, [JSON.stringify(action.fields)]);
+  return open && <button type="button" onClick={() => open(() => action)}>{action.title}…</button>;
 }
 
 function ActionDialog(

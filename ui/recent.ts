@@ -26,9 +26,14 @@ export function jobsToShow(running: readonly Job[], listed: readonly Job[] = [])
   return [...running.filter(isReal), ...ended.slice(0, endedJobsMax)];
 }
 
-/** Each member's last rebuild, if it failed within a day. Each member lists its newest job first. */
+/**
+ * Each member's last rebuild, if it failed within a day. One that was refused has not left the checks, which
+ * are step S1, and does not count. Each member lists its newest job first.
+ */
 export function failedRebuilds(jobs: readonly Job[], now: number): readonly Job[] {
-  const rebuilds = jobs.filter((job) => isReal(job) && job.kind === "rebuild");
+  const rebuilds = jobs.filter((job) =>
+    isReal(job) && job.kind === "rebuild" && !["", "S1"].includes(job.step)
+  );
   return rebuilds.filter((job) =>
     job === rebuilds.find(({ node }) => node === job.node) && job.state === "failed" &&
     now - Date.parse(job.endedAt ?? "") < recentMs

@@ -7,14 +7,15 @@ const now = Date.parse(at) + 60_000;
 
 function rebuild(node: string, number: number, state: Job["state"], more = {}): Job {
   const times = { startedAt: at, endedAt: at };
-  const rest = { step: "", word: "NONE", sentence: "", progress: null };
+  const rest = { step: "S7", word: "NONE", sentence: "", progress: null };
   return { node, number, kind: "rebuild", state, ...times, ...rest, ...more };
 }
 
 Deno.test("a failed rebuild is shown for a day, or until the next real one", () => {
   const failed = rebuild("a", 1, "failed");
   const others = [rebuild("b", 2, "done"), rebuild("b", 1, "failed")];
-  const jobs = [rebuild("a", 2, "done", { dryRun: true }), failed, ...others];
+  const refused = rebuild("a", 3, "failed", { step: "S1" });
+  const jobs = [refused, rebuild("a", 2, "done", { dryRun: true }), failed, ...others];
   assert.deepEqual(failedRebuilds(jobs, now), [failed]);
   assert.deepEqual(failedRebuilds(jobs, now + 24 * 3_600_000), []);
 });

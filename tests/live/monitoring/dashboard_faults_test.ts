@@ -177,6 +177,7 @@ async function overtaken(scene: Scene) {
   assert.equal(await cluster.primary(), target);
   await button(dialog, "Repeat the dry run").click();
   await dialog.getByText(/^Dry run (passed|failed)$/).waitFor();
+  await dialog.locator(`option[value="${target.id}"]`).waitFor({ state: "detached" });
   await cluster.waitHealthy();
   await home.xenonOk("switchover", "--to", home.id, "--yes");
 }

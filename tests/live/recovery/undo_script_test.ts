@@ -262,7 +262,8 @@ async function withSameShape(node: ClusterNode, table: string): Promise<void> {
   let correct = 0;
   const work = () =>
     application.query(`UPDATE ${table} SET price = -1 WHERE id = ${5_000 + ++correct}`, limits);
-  for (; correct < 30; await pause(100)) await work();
+  // A script is recognized only if the application has worked for as long before it.
+  for (; correct < 150; await pause(100)) await work();
   let workedAt = 0;
   for (const sql of loop(table, 1, 1_500)) {
     await script.query(sql, limits);

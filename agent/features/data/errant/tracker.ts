@@ -186,7 +186,7 @@ function remedies({ id, conflict }: Replica): string {
     ? `While there is a primary, discard the changes with "${rebuild}". Without one, this server ` +
       `may hold the last writes: undo what "${show}" lists, then start its applier`
     : `See "${show}". While there is a primary, discard the changes with "${rebuild}", or compare ` +
-      `checksums with "${accept}". If no node can become primary, "${accept} --force" lets this one`;
+      `checksums with "${accept}". If no node can become primary, "${accept} --force" makes this one eligible`;
 }
 
 function cut(text: string): string {
