@@ -73,8 +73,10 @@ Deno.test("the primary's state file is deleted under writes", async () => {
   await primary.stopAgent("SIGKILL");
   Deno.removeSync(primary.statePath);
   await primary.startAgent();
-  // The commits that were waiting are in its binary log, and it cannot rewind them without its state.
-  await primary.waitForStatus(({ mysql, leader }) => mysql.receiverRunning && leader !== "");
+  // It cannot rewind without its state, so it is invalid if a commit did not reach the replica.
+  await primary.waitForStatus(({ role, mysql, leader }) =>
+    role === "INVALID" || mysql.receiverRunning && leader !== ""
+  );
   await primary.waitForStatus(({ errant, troubles }) => errant === "" || troubles.length > 0);
   const options = await firstCommand(hosts, primary);
   await join(primary, ...options);
