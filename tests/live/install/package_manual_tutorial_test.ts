@@ -74,7 +74,9 @@ function linesOf(screen: string, hosts: DebianHosts): readonly string[] {
     text = text.replaceAll(address, `10.0.0.${index + 1}`);
   }
   return text.replaceAll(subnetOf(hosts), "10.0.0.").trimEnd().split("\n")
-    .map((line) => line.trimEnd().replace(/^.*\r/s, ""));
+    .map((line) => line.trimEnd().replace(/^.*\r/s, ""))
+    // Only a long wait is reported, so these depend on the machine's speed.
+    .filter((line) => !line.startsWith("Waiting for "));
 }
 
 /** The lines that correspond to those shown, with the same omissions. Null if they differ. */
