@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { Advice } from "../../../agent/diagnosis/cluster/advice.ts";
 import { canAcknowledge } from "../../../agent/diagnosis/cluster/conditions.ts";
 import type { Loss } from "../../../agent/diagnosis/cluster/prediction.ts";
+import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { decodeKeys } from "../../../agent/schemas/released_keys.ts";
@@ -44,15 +45,21 @@ export const deletedLogSteps: Steps = {
     Deno.truncateSync((await logsOf(replica)).at(-1) ?? "");
     await follow(replica, "binlog_missing");
   },
-  async "a deleted index"({ cluster, primary, follow }) {
-    const [row] = await primary.sql("SELECT @@log_bin_index AS path");
-    for (const path of [...await logsOf(primary), String(row?.path)]) Deno.removeSync(path);
+  async "a deleted index on the primary"({ cluster, primary }) {
+    const index = await deleteLogsAndIndex(primary);
     await cluster.waitForPrimary({ except: primary });
-    await assert.rejects(primary.xenonOk("switchover", "--to", primary.id), /was deleted/);
-    await primary.waitForStatus((status) => canAcknowledge(decodeKeys(status)));
-    const { losses } = await why(primary);
-    assert.ok(losses.some(({ dependsOn }: Loss) => dependsOn?.includes(primary.id)));
-    assert.match((await follow(primary, "binlog_missing")).fix ?? "", /rebuildme/);
+    // The rotation of a former primary creates a new index.
+    await cluster.waitFor(() => existsSync(index));
+    await restartServer(primary);
+  },
+  async "a deleted index on a replica"({ replica, advised, follow }) {
+    await deleteLogsAndIndex(replica);
+    await advised(replica, "binlog_missing");
+    await assert.rejects(replica.xenonOk("switchover", "--to", replica.id), /was deleted/);
+    await replica.waitForStatus((status) => canAcknowledge(decodeKeys(status)));
+    const { losses } = await why(replica);
+    assert.ok(losses.some(({ dependsOn }: Loss) => dependsOn?.includes(replica.id)));
+    assert.match((await follow(replica, "binlog_missing")).fix ?? "", /rebuildme/);
   },
   async "the replicas reconnect before a switchover"({ cluster, primary, replicas, follow }) {
     await cluster.startWorkload().waitForWrites();
@@ -69,6 +76,14 @@ export const deletedLogSteps: Steps = {
     await cluster.assertNothingLost();
   },
 };
+
+/** Returns the path of the index. */
+async function deleteLogsAndIndex(node: ClusterNode): Promise<string> {
+  const [row] = await node.sql("SELECT @@log_bin_index AS path");
+  const index = String(row?.path);
+  for (const path of [...await logsOf(node), index]) Deno.removeSync(path);
+  return index;
+}
 
 async function logsOf(node: ClusterNode): Promise<readonly string[]> {
   const [row] = await node.sql("SELECT @@log_bin_basename AS base");
