@@ -1,5 +1,7 @@
 /** Replicas keep answering heartbeats while the disk of their state files is frozen. */
 import assert from "node:assert/strict";
+import { basename } from "node:path";
+import { endWatchers } from "../../../agent/features/cluster/watcher/shell.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { whyNoBreaking } from "../support/hosts.ts";
@@ -22,6 +24,11 @@ Deno.test(skippable(name, await whyNoBreaking()), async () => {
   const edit = (config: string) =>
     config.replace(/^meta-datadir = .*\/(.*)"$/m, `meta-datadir = "${disk.directory}/$1"`);
   await using cluster = await startCluster({ edit });
+  // The sandbox looks for them in the usual directories. One that survives would write to its log.
+  using watchers = new DisposableStack();
+  for (const { stateDirectory } of cluster.nodes) {
+    watchers.defer(() => endWatchers(`${disk.directory}/${basename(stateDirectory)}`));
+  }
   const leader = await cluster.primary() ?? assert.fail("No leader");
   const before = await leader.status();
   const storedFiles = () =>
