@@ -161,6 +161,8 @@ export const tableCheckSchema = v.object({
   differ: v.exactOptional(v.boolean()),
   /** It has joined with its own data, which may be the only copy of some rows, and is not repaired. */
   joined: v.exactOptional(v.boolean()),
+  /** The agent cannot connect to another server, so only a verification can compare them. */
+  byVerification: v.exactOptional(v.boolean()),
   /** The repair has set replica_exec_mode, and the binary logs lack the changes that were skipped. */
   skipped: v.exactOptional(v.boolean()),
 });

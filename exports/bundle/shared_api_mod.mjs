@@ -3764,6 +3764,8 @@ var tableCheckSchema = v13.object({
   differ: v13.exactOptional(v13.boolean()),
   /** It has joined with its own data, which may be the only copy of some rows, and is not repaired. */
   joined: v13.exactOptional(v13.boolean()),
+  /** The agent cannot connect to another server, so only a verification can compare them. */
+  byVerification: v13.exactOptional(v13.boolean()),
   /** The repair has set replica_exec_mode, and the binary logs lack the changes that were skipped. */
   skipped: v13.exactOptional(v13.boolean())
 });

@@ -8,6 +8,7 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { unencrypted } from "../../lab/unencrypted.ts";
 import { repositorySection, restoreOn, untilArchived } from "../recovery/repository_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
+import { testWithSeries } from "../support/series.ts";
 import { withoutSsh } from "./copy_steps.ts";
 import { createFileTables, writeFileTables } from "./file_tables.ts";
 
@@ -154,6 +155,38 @@ Deno.test("a server that joins with other rows outside InnoDB is suspect, and ke
   );
   assert.deepEqual(await replica.sql("SELECT n FROM old.t"), [{ n: 1 }]);
 });
+
+await testWithSeries(
+  "with yaSSL, a verification compares the tables after an unclean start",
+  { series: ["5.7"] },
+  async (_, [mysqld = ""]) => {
+    await using cluster = await startCluster({ mysqld });
+    const { primary, replica, other } = await cluster.roles();
+    await primary.sql(
+      "CREATE DATABASE old",
+      "CREATE TABLE old.t (n INT) ENGINE=MyISAM",
+      "INSERT INTO old.t VALUES (1)",
+    );
+    await assertSameData(cluster.nodes);
+    await other.kill();
+    await other.startAgent();
+    await other.waitForStatus(({ suspect }) => suspect?.tables?.byVerification);
+    await untilChecked(other);
+
+    const synced = await readTableFiles(replica);
+    await primary.sql("UPDATE old.t SET n = 2");
+    await assertSameData(cluster.nodes);
+    await replica.kill();
+    writeTableFiles(replica, synced);
+    await replica.startAgent();
+    // An automatic run takes no lock, and so cannot confirm a difference.
+    await waitFor(async () => (await suspicionOf(replica)).includes("xenon cluster verify"));
+    await replica.waitForStatus(({ mysql }) => mysql.receiverRunning && mysql.applierRunning);
+    assert.deepEqual((await primary.xenon(["cluster", "verify"])).ended, { how: "exit", code: 1 });
+    await replica.waitForStatus(({ suspect }) => suspect?.differs && !suspect.tables);
+    assert.ok((await suspicionOf(replica)).includes("rebuild"));
+  },
+);
 
 async function suspicionOf(node: ClusterNode): Promise<string> {
   const found = (await node.status())?.troubles.find(({ name }) => name === "data_suspect");

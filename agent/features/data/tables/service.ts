@@ -6,7 +6,9 @@
 import { wait, waitUnless } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { abbreviateNames } from "../../../../backup/physical/copy_losses.ts";
+import { has } from "../../../../mysql/capabilities.ts";
 import { Connection } from "../../../../mysql/client/client.ts";
+import { DatabaseError, tlsFailed } from "../../../../mysql/client/client_error.ts";
 import { loginMsMax } from "../../../../mysql/client/slow_logins.ts";
 import { listFileTables } from "../../../../mysql/facts/engines.ts";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
@@ -79,7 +81,8 @@ export class TableChecks {
     const { context: { clock }, suspicion } = this.#options;
     if (facts === null || this.#deciding) return;
     if (this.#needsDecision(facts)) return void this.#decide(facts);
-    const key = suspicion.current?.tables ? this.#situation(facts) : null;
+    const { tables } = suspicion.current ?? {};
+    const key = tables && !tables.byVerification ? this.#situation(facts) : null;
     if (this.#running !== null) return void (this.#running.key === key || this.stop());
     if (key === null || this.#retry.key === key && clock.now() < this.#retry.at) return;
     const abort = new AbortController();
@@ -165,11 +168,26 @@ export class TableChecks {
       record: (more) => suspicion.recordTables(facts.serverUuid, more),
       progress: (text) => suspicion.explainTables({ text }),
     });
-    const isEqual = isLeading(state())
-      ? await this.#comparePrimary(others, repairWith)
-      : await this.#repairReplica(facts, others, repairWith);
+    const comparison = isLeading(state())
+      ? this.#comparePrimary(others, repairWith)
+      : this.#repairReplica(facts, others, repairWith);
+    const isEqual = await comparison.catch(async (error) => {
+      // Builds of MySQL 5.7 with yaSSL have only TLS 1.1, which the runtime lacks.
+      const lacksTls = error instanceof DatabaseError && error.code === tlsFailed;
+      if (!lacksTls || has(facts.version, "the data dictionary")) throw error;
+      await this.#leaveToVerification(facts);
+      return false;
+    });
     signal.throwIfAborted();
     if (isEqual) await this.#finish(facts, signal);
+  }
+
+  /** In a verification, each agent reads its own server. A join alone is no reason to stay suspect. */
+  async #leaveToVerification({ serverUuid }: ServerFacts): Promise<void> {
+    const { context, suspicion } = this.#options;
+    await context.store.remember({ awaitsComparison: serverUuid });
+    if (isOnlyJoined(suspicion.current?.tables)) await suspicion.clearTables();
+    else await suspicion.recordTables(serverUuid, { byVerification: true });
   }
 
   /** A replica that has not had an unclean start is enough. Otherwise all must agree. */

@@ -168,11 +168,14 @@ export class SuspicionTracker {
     if (onlyCopies) await recordUnlogged(this.#options, serverUuid, { tables: onlyCopies });
     if (equalSince !== undefined) await recordEqual(this.#options, serverUuid, equalSince);
     if (result.unlogged) await node()?.unlogged.copied(serverUuid, result.unlogged, false);
-    const { current } = this;
     if (verdict === "differs") {
       await this.#change(serverUuid, { differs: true, ...result.extraRows && { extraRows: true } });
     }
-    if (verdict === "verified" && current?.changedAt === suspectSince) {
+    const isVerified = verdict === "verified" && this.current?.changedAt === suspectSince;
+    const isCompared = isVerified || verdict === "differs";
+    if (isCompared && this.current?.tables?.byVerification) await this.clearTables();
+    const { current } = this;
+    if (isVerified && current !== null) {
       const remains = current.skipping || current.damaged !== undefined || "tables" in current;
       const { startedEmpty: _, ...rest } = current;
       await store.remember({ suspicion: remains ? { ...rest, differs: false } : null });
@@ -260,6 +263,13 @@ function tableFinding(
     const fix = "the replicas have had one too: make the member with the most recent rows the " +
       'primary, and run "xenon errant accept PRIMARY --force", which overwrites the others';
     return { name, message, fix };
+  }
+  if (suspicion.tables?.byVerification) {
+    const message =
+      "this server is suspect and is promoted last, until its tables outside InnoDB " +
+      "are verified after an unclean start";
+    const command = commands.verify;
+    return { name, message, command, fix: `run "${command.line}"` };
   }
   const effect = lacksRows(suspicion) ? "not promoted" : "promoted last";
   const cause = suspicion.tables?.joined ? "its join" : "an unclean start";
