@@ -63,9 +63,9 @@ export class PackagedNode extends NamespaceNode {
     await this.disk?.sync();
   }
 
-  /** The pids of this host's servers. There must never be two. */
+  /** The pids of this host's servers. There must never be two. The agent also runs mysqld --help. */
   servers(): Promise<readonly number[]> {
-    return this.system.processes(/^\/usr\/sbin\/mysqld /);
+    return this.system.processes(/^\/usr\/sbin\/mysqld (?!.*--(help|version)\b)/);
   }
 
   /** Signals only the running server; the unit may start another one immediately. */
