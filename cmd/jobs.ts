@@ -217,7 +217,7 @@ function jobsTable(jobs: readonly JobSummary[]): Table {
       String(job.number),
       job.kind,
       job.state === "done" && job.incomplete ? "incomplete" : job.state,
-      job.step,
+      job.dryRun ? "dry run" : job.step,
       timeOf(job.startedAt),
       timeOf(job.endedAt ?? ""),
       job.state === "running" ? progressLine(job) ?? job.message : job.message,

@@ -13,6 +13,7 @@ import {
 import type { Config, Millis, NodeId, Replica } from "./model/types.ts";
 import { replicates, unreplicableSet } from "./roles/peer_status.ts";
 import { ineligibleReason } from "./election/eligibility.ts";
+import { voterRefusal } from "./election/vote.ts";
 import { readOnlyBy } from "./data/errant.ts";
 import type { Reason } from "./model/reason.ts";
 import { reasonMessage } from "./model/reason_messages.ts";
@@ -51,8 +52,12 @@ export function describe(config: Config, state: State): string {
         if (ineligible && (hasOnlyCopy || fault !== null)) {
           return `Not following ${state.leader?.id ?? "a leader"}: ${reasonMessage(ineligible)}`;
         }
+        // A rebuild alone would not make it a member again.
+        const advice = voterRefusal(config, state.durable)?.name === "state_file_new"
+          ? "it has lost its state file too: run xenon why"
+          : "rebuild this replica: xenon mysql rebuildme --force";
         return `Not following ${state.leader?.id ?? "a leader"}: ${unfollowable(state.invalid)}; ` +
-          "rebuild this replica: xenon mysql rebuildme --force";
+          advice;
       }
       if (state.why?.name === "left_out") return `Not a member: ${reasonMessage(state.why)}`;
       if (state.leader === null) return `No leader in term ${term}${reason}`;

@@ -130,11 +130,13 @@ export function toEvent(words: Words, state: State): Event {
 
 /**
  * `a,b,c:witness` becomes a member list of epoch 1 (or `epoch=`). `former=b,c` lists evicted nodes.
+ * `reinstalled=a` lists that node with the identity of an earlier state file.
  */
 export function members(words: Words): Membership {
   const list = text(words, "members", "a,b,c").split(",").map((entry) => {
     const [name = "", kind = "voter"] = entry.split(":");
-    return { id: name as NodeId, member: `member-${name}`, kind: kind as MemberKind };
+    const member = `${words.given.get("reinstalled") === name ? "earlier" : "member"}-${name}`;
+    return { id: name as NodeId, member, kind: kind as MemberKind };
   });
   const told = {
     cluster: "cluster",

@@ -74,6 +74,7 @@ apiTest("a refused dry run of a rebuild has each problem once", async ({ primary
   const problem = messages.find((line) => line.startsWith("problem: "))?.slice("problem: ".length);
   assert.ok(!ok && problem, messages.join());
   assert.equal(messages.filter((line) => line.includes(problem)).length, 1);
+  assert.match(await primary.xenon("jobs list -o tsv"), /\trebuild\tfailed\tdry run\t/);
 });
 
 apiTest("the dry run of a backup fails without a primary", async (cluster) => {

@@ -55,7 +55,8 @@ export async function cloneOnce(
     await untilReady(Promise.race([cloning, monitoring]).then(() => {}), control.signal);
   } catch (error) {
     control.signal.throwIfAborted();
-    const errorText = reasonOf(error);
+    // More text follows it.
+    const errorText = reasonOf(error).replace(/\.$/, "");
     if (tooManyClones.test(errorText)) return "donor busy";
     if (error instanceof DatabaseError && error.errno === pluginNotLoaded) {
       throw new Error(

@@ -181,6 +181,12 @@ await testWithSeries(
     await replica.startAgent();
     // An automatic run takes no lock, and so cannot confirm a difference.
     await waitFor(async () => (await suspicionOf(replica)).includes("xenon cluster verify"));
+    const first = (await replica.status())!.suspect!.changedAt;
+    await replica.kill();
+    await replica.startAgent();
+    await replica.waitForStatus(({ suspect }) =>
+      suspect?.tables?.byVerification && suspect.changedAt > first
+    );
     await replica.waitForStatus(({ mysql }) => mysql.receiverRunning && mysql.applierRunning);
     assert.deepEqual((await primary.xenon(["cluster", "verify"])).ended, { how: "exit", code: 1 });
     await replica.waitForStatus(({ suspect }) => suspect?.differs && !suspect.tables);

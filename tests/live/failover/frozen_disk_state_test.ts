@@ -24,7 +24,8 @@ Deno.test(skippable(name, await whyNoBreaking()), async () => {
   const edit = (config: string) =>
     config.replace(/^meta-datadir = .*\/(.*)"$/m, `meta-datadir = "${disk.directory}/$1"`);
   await using cluster = await startCluster({ edit });
-  // The sandbox looks for them in the usual directories. One that survives would write to its log.
+  // The sandbox ends only the watchers of its own state directories. One that survives its agent would
+  // write to the log while the cluster's directory is removed.
   using watchers = new DisposableStack();
   for (const { stateDirectory } of cluster.nodes) {
     watchers.defer(() => endWatchers(`${disk.directory}/${basename(stateDirectory)}`));

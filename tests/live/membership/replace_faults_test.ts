@@ -78,6 +78,7 @@ Deno.test("the primary's state file is deleted under writes", async () => {
     role === "INVALID" || mysql.receiverRunning && leader !== ""
   );
   await primary.waitForStatus(({ errant, troubles }) => errant === "" || troubles.length > 0);
+  assert.doesNotMatch(primary.log(), /rebuildme --force/);
   const options = await firstCommand(hosts, primary);
   await join(primary, ...options);
   // The command runs twice, and must not copy the data again.

@@ -15,6 +15,7 @@ import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { delaySecondsOf, isApplierHeld } from "../../../../mysql/replication/operator_holds.ts";
 import { serversOf } from "../../../../raft/model/quorum.ts";
 import { tableLabel } from "../../../../mysql/verify/table.ts";
+import { requireVersion } from "../../../../mysql/version.ts";
 import { isLeading } from "../../../../raft/model/state.ts";
 import { parseEndpoint } from "../../../config/endpoint.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
@@ -120,7 +121,9 @@ export class TableChecks {
     this.stop();
     try {
       if (mayBeUnclean && (await listFileTables({ version, query: context.query })).length > 0) {
-        await suspicion.recordTables(serverUuid, uncheckedTables ?? {});
+        // A verification that began before this start must not end the suspicion.
+        const again = suspicion.current?.tables?.byVerification && { byVerification: false };
+        await suspicion.recordTables(serverUuid, { ...uncheckedTables, ...again });
       }
       // A join may have asked for a check meanwhile.
       const isCurrent = context.store.current.memory.uncheckedTables === uncheckedTables;
@@ -174,7 +177,10 @@ export class TableChecks {
     const isEqual = await comparison.catch(async (error) => {
       // Builds of MySQL 5.7 with yaSSL have only TLS 1.1, which the runtime lacks.
       const lacksTls = error instanceof DatabaseError && error.code === tlsFailed;
-      if (!lacksTls || has(facts.version, "the data dictionary")) throw error;
+      const hasOldServer = others.some(({ mysql }) =>
+        !has(requireVersion(mysql.version), "the data dictionary")
+      );
+      if (!lacksTls || !hasOldServer) throw error;
       await this.#leaveToVerification(facts);
       return false;
     });
