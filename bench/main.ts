@@ -6,6 +6,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   "archive-merge": ["archive_merge.ts", "Merging an archive of format 1"],
   "archive-requests": ["archive_requests.ts", "Objects and S3 requests of a long archive"],
   catalog: ["catalog.ts", "backup list and the plan of a restore on large repositories"],
+  commands: ["commands/main.ts", "Every command and API route, on a small and a large cluster"],
   crashes: ["crashes.ts", "Downtime of repeated crashes of the primary"],
   disturbances: ["disturbances/main.ts", "Short outages beside Group Replication; needs root"],
   idle: ["idle.ts", "CPU and memory of agents, and their cost to writes; needs root and sysbench"],
@@ -26,7 +27,6 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   undo: ["undo.ts", "Time and memory of xenon undo, and of the summary of backup find"],
   verify: ["verify.ts", "cluster verify beside pt-table-checksum; needs XENON_MYSQLD of 8.0"],
   warm: ["warm.ts", "Reads on a new primary with and without warming; needs root"],
-  year: ["year.ts", "Commands with the binary logs, GTIDs, history and audit log of a year"],
 };
 
 const [name = "", ...args] = Deno.args;
