@@ -1,17 +1,20 @@
 /**
  * Write downtime of switchovers under the README's writers, in turns with release 0.9.0. Then this
- * build switches over with each of three faults: the other replica receives slowly, arping starts
- * 120 ms late, and a scheduled event has run. With the last, the writers connect for each write.
- * Needs root and an idle machine.
+ * build switches over with each of four faults: the other replica receives slowly, arping starts
+ * 120 ms late, the successor's login cache is empty, and a scheduled event has run. With the last, the
+ * writers connect for each write. Needs root and an idle machine.
  *
  * Options: [--runs 40] [--fault-runs 10] [--with gigabytes,tables,readsPerSecond,connections]
- *          [--compare-faults] [--logs DIRECTORY]
+ *          [--compare-faults] [--logs DIRECTORY] [--starts N [--idle-minutes 15]]
  *
+ * `--starts` instead starts N clusters one after the other, and compares the first switchover of each
+ * with the later ones. Nothing has logged in to its successor. `--fault-runs 0` omits the faults.
  * Each line says when the longest gap began, by the clock of the agents' logs, which `--logs` saves.
  * `--compare-faults` gives the release the faults too. `--with connections=8` uses empty servers.
  * The exit code is 1 if a write was lost or checksums differ.
  */
 import { parseArgs } from "node:util";
+import { pause } from "../lib/real_clock.ts";
 import { Ledger, longestGap, median } from "../sandbox/ledger.ts";
 import { FixedLocator } from "../sandbox/locator.ts";
 import { waitFor } from "../sandbox/wait.ts";
@@ -38,6 +41,11 @@ interface Scene {
 }
 
 type Fault = (scene: Scene) => Promise<void>;
+type Start = (
+  name: string,
+  program: readonly string[],
+  owner: AsyncDisposableStack,
+) => Promise<Trial>;
 
 const release = "0.9.0";
 const releaseCommit = "b725aba4";
@@ -49,6 +57,8 @@ const slowKilobytesPerSecond = 10;
 
 /** A longer drain delays only new connections, so this row's writers connect for each write. */
 const afterEvent = "After an event";
+
+const coldLogins = "Empty login cache";
 
 const faults: Readonly<Record<string, Fault>> = {
   async "Slow replica"({ system: { network }, primary, target, other, undo }) {
@@ -63,6 +73,10 @@ const faults: Readonly<Record<string, Fault>> = {
   async "Late arping"({ lateFile, undo }) {
     await Deno.writeTextFile(lateFile, "");
     undo.defer(() => Deno.remove(lateFile));
+  },
+  // An application that uses only the primary has never logged in to the successor.
+  async [coldLogins]({ system: { login }, primary }) {
+    await primary.sql(`ALTER USER ${login.user} IDENTIFIED BY '${login.password}'`);
   },
   // This comes last, because the scheduler's thread stays as the event leaves it.
   async [afterEvent]({ primary }) {
@@ -81,26 +95,35 @@ async function main(args: string[]): Promise<void> {
     "compare-faults": { type: "boolean", default: false },
     with: { type: "string", default: "gigabytes,tables,readsPerSecond,connections" },
     logs: { type: "string" },
+    starts: { type: "string" },
+    "idle-minutes": { type: "string", default: "0" },
   } as const;
   const { values } = parseArgs({ args, options });
   const runs = positiveInteger("--runs", values.runs);
-  const faultRuns = positiveInteger("--fault-runs", values["fault-runs"]);
+  const faultRuns = Number(values["fault-runs"]);
   const { connections = 0, ...profile } = parseProfile(values.with);
-  const programs = { xenon: program, [release]: await programOfCommit(releaseCommit) };
   const header = await conditions(await findMysqld(), `with ${values.with}`);
   await using stack = new AsyncDisposableStack();
   const lateFile = await wrapArping(stack);
-  const trials: Trial[] = [];
-  for (const [name, program] of Object.entries(programs)) {
+  const start: Start = async (name, program, owner) => {
     const extraLines = profileLines({ connections });
-    const system = await startXenon(profile, stack, { extraLines, program });
+    const system = await startXenon(profile, owner, { extraLines, program });
     const trial: Trial = { name, system, ledger: new Ledger(), connections, idle: null };
     system.resources.defer(() => trial.idle?.[Symbol.asyncDispose]());
-    if (values.logs) stack.defer(() => saveLogs(system, `${values.logs}/${name}`));
-    trials.push(trial);
+    if (values.logs) owner.defer(() => saveLogs(system, `${values.logs}/${name}`));
+    return trial;
+  };
+  if (values.starts !== undefined) {
+    const starts = positiveInteger("--starts", values.starts);
+    const idleMs = Number(values["idle-minutes"]) * 60_000;
+    return print(`\n${header}\n${await measureFirst(start, { starts, idleMs, lateFile })}`);
   }
+  const trials = [
+    await start("xenon", program, stack),
+    await start(release, await programOfCommit(releaseCommit), stack),
+  ];
   const lines = [await measureRow("No fault", trials, { runs, lateFile })];
-  for (const title of Object.keys(faults)) {
+  for (const title of faultRuns > 0 ? Object.keys(faults) : []) {
     const chosen = values["compare-faults"] ? trials : trials.slice(0, 1);
     lines.push(await measureRow(title, chosen, { runs: faultRuns, lateFile }));
   }
@@ -110,6 +133,40 @@ async function main(args: string[]): Promise<void> {
   }
   const columns = ["Write downtime, ms", "xenon", `Above ${targetMs}`, release, "Ratio of medians"];
   print(`\n${header}\n${table(columns, lines)}`);
+}
+
+/** In production, every switchover is the first: its code, its successor's tables and its logins are cold. */
+async function measureFirst(
+  start: Start,
+  options: { readonly starts: number; readonly idleMs: number; readonly lateFile: string },
+): Promise<string> {
+  const { starts, idleMs, lateFile } = options;
+  const results = { first: [] as number[], cold: [] as number[], later: [] as number[] };
+  for (let count = 0; count < starts; count++) {
+    await using stack = new AsyncDisposableStack();
+    const trial = await start("xenon", program, stack);
+    await pause(idleMs);
+    results.first.push(await switchOver(trial, coldLogins, lateFile));
+    // After this one, both members have run both sides of a switchover.
+    await switchOver(trial, "No fault", lateFile);
+    for (let round = 0; round < 2; round++) {
+      results.later.push(await switchOver(trial, "No fault", lateFile));
+      results.cold.push(await switchOver(trial, coldLogins, lateFile));
+    }
+  }
+  const rows = [
+    ["The first", results.first],
+    ["Later, with an empty login cache", results.cold],
+    ["Later", results.later],
+  ] as const;
+  return table(
+    ["Switchover", "Write downtime, ms", "Ratio of medians"],
+    rows.map(([title, list]) => [
+      title,
+      medianAndRange(list),
+      (median(list) / median(results.later)).toFixed(2),
+    ]),
+  );
 }
 
 /** The agents inherit this process's PATH. Returns the file that delays arping while it exists. */

@@ -5,14 +5,15 @@
  * 512 MB of buffer pool and of redo log.
  *
  * Options: [--runs 3] [--seconds 10] [--threads 16] [--megabytes 100]
- *          [--mysqld-option sync_relay_log=1]... [--commit COMMIT]
+ *          [--mysqld-option sync_relay_log=1]... [--commit COMMIT] [--frozen]
  *
- * `--megabytes 0` measures only the throughput. `--commit` runs that commit in place of the group.
+ * `--megabytes 0` measures only the throughput. `--commit` runs that commit in place of the group, and
+ * `--frozen` a cluster whose agents are stopped by SIGSTOP, which shows what the agents cost.
  */
 import { parseArgs } from "node:util";
 import { FixedLocator } from "../sandbox/locator.ts";
 import { loopbackCluster } from "../sandbox/cluster.ts";
-import { cacheDirectory, findMysqld } from "../tests/lab/checkout.ts";
+import { cacheDirectory, findMysqld, program } from "../tests/lab/checkout.ts";
 import { programOfCommit } from "../tests/lab/commits.ts";
 import { Ledger, longestGap, median } from "../sandbox/ledger.ts";
 import { connectAsRoot } from "../sandbox/sandbox.ts";
@@ -31,6 +32,8 @@ import {
   xenonSystem,
 } from "./write_load.ts";
 
+const frozenName = "Frozen agents";
+
 if (import.meta.main) await main(Deno.args);
 
 async function main(args: readonly string[]): Promise<void> {
@@ -42,26 +45,29 @@ async function main(args: readonly string[]): Promise<void> {
       threads: { type: "string", default: "16" },
       megabytes: { type: "string", default: "100" },
       commit: { type: "string" },
+      frozen: { type: "boolean", default: false },
       "mysqld-option": { type: "string", multiple: true, default: [] },
     },
   });
   const mysqld = await findMysqld();
   const servers = { mysqld, cacheDirectory, serverLines: memoryLines };
   await using stack = new AsyncDisposableStack();
-  const startXenon = async (program: readonly string[]) => {
+  const startXenon = async (program: readonly string[], name = "xenon") => {
     const serverLines = [...memoryLines, ...values["mysqld-option"]];
     const options = { ...servers, serverLines, program, prepare: requireTls(), report: print };
     const cluster = stack.use(loopbackCluster(options));
     await cluster.start();
-    return await xenonSystem(cluster);
+    const system = { ...await xenonSystem(cluster), name };
+    if (name === frozenName) { for (const node of cluster.nodes) node.signalAgent("SIGSTOP"); }
+    return system;
   };
-  const baseline = values.commit === undefined
-    ? await groupSystem(stack.use(await GroupLab.open(servers)))
-    : { ...await startXenon(await programOfCommit(values.commit)), name: values.commit };
-  const systems = [
-    await startXenon([new URL("../dist/xenon", import.meta.url).pathname]),
-    baseline,
-  ];
+  const startBaseline = async () => {
+    if (values.frozen) return await startXenon(program, frozenName);
+    if (values.commit) return await startXenon(await programOfCommit(values.commit), values.commit);
+    return await groupSystem(stack.use(await GroupLab.open(servers)));
+  };
+  const baseline = await startBaseline();
+  const systems = [await startXenon(program), baseline];
   for (const system of systems) await prepare(system);
   const runs = Number(values.runs);
   const ledger = new Ledger();

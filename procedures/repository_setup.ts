@@ -110,7 +110,7 @@ export async function startFirstBackup(ports: SetupPorts): Promise<FirstBackup> 
   const first = await pollUntil<FirstBackup>(clock, polling, async (waitedMs) => {
     say(waitedMs, `the first backup to start: ${reason}`);
     const leader = (await gather(cluster, queryMs)).view.leader || cluster.local;
-    const status = await callPeer(cluster, leader, { ...call, method: "backup.status" });
+    const status = await refreshStatus(ports, leader);
     const { overview, running, error } = "ok" in status && status.ok.repository || {};
     reason = error ?? reason;
     if (!overview) return null;
@@ -136,9 +136,17 @@ export async function waitUntilListed(ports: SetupPorts): Promise<void> {
   const say = sayOnce(ports);
   await pollUntil(clock, { everyMs: 500, limitMs: 15_000 }, async (waitedMs) => {
     say(waitedMs, "the status to show the backup");
-    const gathered = await gather(cluster, queryMs).catch(() => null);
-    return gathered?.view.repository?.lastBackupAt ?? null;
+    const { view } = await gather(cluster, queryMs).catch(() => ({ view: null }));
+    if (view?.repository?.lastBackupAt) return true;
+    if (view?.leader) await refreshStatus(ports, view.leader);
+    return null;
   });
+}
+
+/** The primary would otherwise look for a new repository or a finished job only every few seconds. */
+function refreshStatus({ cluster, deadlineMs }: SetupPorts, leader: string) {
+  const call = { method: "backup.status", params: { refresh: true }, deadlineMs } as const;
+  return callPeer(cluster, leader, call);
 }
 
 /** The result reports one wait, when that has become long. */

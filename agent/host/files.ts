@@ -13,8 +13,15 @@ const DISK_MS_MAX = 10_000;
 /** The agent's files are small, so a larger file is not one of them. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 
+interface Write {
+  /** A later call replaces it until the write has begun. */
+  text: string;
+  hasBegun: boolean;
+  readonly ended: Promise<void>;
+}
+
 /** Writes to one path are serialized, because they share a temporary file. */
-const pendingByPath = new Map<string, Promise<void>>();
+const lastWrites = new Map<string, Write>();
 
 /** The file's text, or null if it does not exist. */
 export async function read(call: string, path: string): Promise<string | null> {
@@ -27,29 +34,31 @@ export function readBytes(call: string, path: string): Promise<Uint8Array | null
   return accessFile(`Cannot read ${JSON.stringify(path)} for ${call}`, readSmall(path));
 }
 
-/** Replaces a file atomically. Once it resolves, the text survives a power loss. */
+/**
+ * Replaces a file atomically. Once it resolves, this text or a later one survives a power loss: calls
+ * during a write share the next one, so a vote never waits for more than two.
+ */
 export async function writeDurably(call: string, path: string, text: string): Promise<void> {
-  const subject = `Cannot write ${JSON.stringify(path)} for ${call}`;
-  const before = pendingByPath.get(path) ?? Promise.resolve();
-  let hasFailed = false;
-  const writing: Promise<void> = before.catch(ignoreOther).then(async () => {
-    // On a frozen disk, each retry queues a write. One that has timed out is skipped if a newer one
-    // follows, so that a vote does not wait for all of them when the disk returns.
-    if (hasFailed && pendingByPath.get(path) !== writing) return;
-    await writeAtomically(path, text, { temporary: `${path}.new` });
+  const last = lastWrites.get(path);
+  const write = last === undefined || last.hasBegun ? queueWrite(path, last?.ended) : last;
+  write.text = text;
+  await withDeadline(write.ended).catch((error) => {
+    throw failure(`Cannot write ${JSON.stringify(path)} for ${call}`, error);
   });
-  pendingByPath.set(path, writing);
-  // Wait for the write itself, not its timeout: a late write must finish before the next one
-  // starts.
-  writing.catch(ignoreOther).then(() => {
-    if (pendingByPath.get(path) === writing) pendingByPath.delete(path);
-  });
-  try {
-    await withDeadline(writing);
-  } catch (error) {
-    hasFailed = true;
-    throw failure(subject, error);
-  }
+}
+
+/** It follows the earlier write itself, not its timeout, because a late write must not come last. */
+function queueWrite(path: string, earlier = Promise.resolve()): Write {
+  const write: Write = {
+    text: "",
+    hasBegun: false,
+    ended: earlier.catch(ignoreOther).then(() => {
+      write.hasBegun = true;
+      return writeAtomically(path, write.text, { temporary: `${path}.new` });
+    }).finally(() => lastWrites.get(path) === write && lastWrites.delete(path)),
+  };
+  lastWrites.set(path, write);
+  return write;
 }
 
 /** The file names in a directory; empty if it does not exist. */

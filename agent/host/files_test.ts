@@ -23,6 +23,22 @@ Deno.test("writeDurably() leaves one private file with the last text", async () 
   });
 });
 
+Deno.test("writeDurably() calls during a write share the next one", async () => {
+  await withDirectory(async (directory) => {
+    const path = `${directory}/state.json`;
+    const first = writeDurably("STATE", path, "first");
+    await read("STATE", path);
+    const seen = await Promise.all(
+      ["second", "third", "last"].map(async (text) => {
+        await writeDurably("STATE", path, text);
+        return Deno.readTextFileSync(path);
+      }),
+    );
+    await first;
+    assert.deepEqual(seen, ["last", "last", "last"]);
+  });
+});
+
 Deno.test("writeDurably() names the call and the path when it fails, and works again later", async () => {
   await withDirectory(async (directory) => {
     const path = `${directory}/absent/state.json`;

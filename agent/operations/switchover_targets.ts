@@ -61,40 +61,58 @@ export async function switchoverTargets(
   ranked: readonly Successor[],
   options: TargetOptions = {},
 ): Promise<Targets> {
-  const { preferred, asksAll = false, checksHosts = true, objects, reported = () => [] } = options;
+  const { preferred, asksAll = false } = options;
   const isPreferred = ({ id }: Successor) => Number(id === preferred);
   const order = ranked.toSorted((one, other) => isPreferred(other) - isPreferred(one));
-  const acceptable: string[] = [];
-  const successors = [...ranked];
-  const warnings = new Map<string, readonly SuccessorWarning[]>();
-  for (const successor of order) {
-    const { id, refused } = successor;
-    const known = reported(id);
-    const asks = refused === null && (asksAll || acceptable.length === 0) &&
-      switchoverBlocker(known) === undefined;
-    const [ownAnswer, onHost, compared] = asks
-      ? await Promise.all([
-        ownRefusal(peers, id),
-        checksHosts ? hostWarnings(peers, successor) : [],
-        objects && compareSuccessor(peers, id),
-      ])
-      : [refused, [], null];
-    const differs = objects === "refuse" && compared?.refusal;
-    const refusal = ownAnswer ??
-      (differs ? { message: differs, reasons: [{ name: "objects_differ" }] } : null);
-    const all = [
-      ...known.filter((one) => !compared || !named("objects_differ")(one)),
-      ...onHost.filter((own) => !known.some(({ name }) => name === own.name)),
-      ...compared?.warnings ?? [],
-    ];
-    warnings.set(id, all);
-    const blocker = switchoverBlocker(all);
-    const reasons = [...refused?.reasons ?? [], ...blocker ? [{ name: blocker.name }] : []];
-    const result = blocker ? { message: blocker.message, reasons } : refusal;
-    successors[ranked.indexOf(successor)] = { ...successor, refused: result };
-    if (asks && result === null) acceptable.push(id);
-  }
-  return { acceptable, successors, warnings };
+  const assessed: Assessed[] = [];
+  const assessNext = (successor: Successor) =>
+    assess(peers, successor, { ...options, mayAsk: !assessed.some(({ accepts }) => accepts) });
+  if (asksAll) assessed.push(...await Promise.all(order.map(assessNext)));
+  else for (const successor of order) assessed.push(await assessNext(successor));
+  return {
+    acceptable: assessed.filter(({ accepts }) => accepts).map(({ id }) => id),
+    successors: ranked.map((one) => ({
+      ...one,
+      refused: assessed.find(({ id }) => id === one.id)?.refused ?? null,
+    })),
+    warnings: new Map(assessed.map(({ id, warnings }) => [id, warnings])),
+  };
+}
+
+interface Assessed extends Pick<Successor, "id" | "refused"> {
+  /** False also for a member that was not asked. */
+  readonly accepts: boolean;
+  readonly warnings: readonly SuccessorWarning[];
+}
+
+async function assess(
+  peers: Peers,
+  successor: Successor,
+  options: TargetOptions & { readonly mayAsk: boolean },
+): Promise<Assessed> {
+  const { mayAsk, checksHosts = true, objects, reported = () => [] } = options;
+  const { id, refused } = successor;
+  const known = reported(id);
+  const asks = refused === null && mayAsk && switchoverBlocker(known) === undefined;
+  const [ownAnswer, onHost, compared] = asks
+    ? await Promise.all([
+      ownRefusal(peers, id),
+      checksHosts ? hostWarnings(peers, successor) : [],
+      objects && compareSuccessor(peers, id),
+    ])
+    : [refused, [], null];
+  const differs = objects === "refuse" && compared?.refusal;
+  const refusal = ownAnswer ??
+    (differs ? { message: differs, reasons: [{ name: "objects_differ" }] } : null);
+  const warnings = [
+    ...known.filter((one) => !compared || !named("objects_differ")(one)),
+    ...onHost.filter((own) => !known.some(({ name }) => name === own.name)),
+    ...compared?.warnings ?? [],
+  ];
+  const blocker = switchoverBlocker(warnings);
+  const reasons = [...refused?.reasons ?? [], ...blocker ? [{ name: blocker.name }] : []];
+  const result = blocker ? { message: blocker.message, reasons } : refusal;
+  return { id, refused: result, accepts: asks && result === null, warnings };
 }
 
 /** The leader learns of a dead agent only after a timeout, so no answer counts as a refusal. */

@@ -103,7 +103,11 @@ export const repositoryStatusSchema = v.object({
 export type RepositoryStatus = Readonly<v.InferOutput<typeof repositoryStatusSchema>>;
 
 /** With `checkNewest`, the leader first lists the objects of the newest backup. */
-export const statusParamsSchema = v.nullish(v.object({ checkNewest: v.optional(v.boolean()) }));
+export const statusParamsSchema = v.nullish(v.object({
+  checkNewest: v.optional(v.boolean()),
+  /** Until there is a backup: opens a new repository, and looks for a finished job, in the background. */
+  refresh: v.optional(v.boolean()),
+}));
 
 export const backupStatusSchema = v.object({
   /** Only with `checkNewest`: an object that the newest backup lacks, or null. */

@@ -36,6 +36,6 @@ export function decodeState(text: string | null): DecodedState {
   return damaged("its checksum does not match its content");
 }
 
-function checksumOf(summed: string): string {
+export function checksumOf(summed: string): string {
   return createHash("sha256").update(summed).digest("hex");
 }

@@ -5,11 +5,19 @@
 import * as v from "valibot";
 import { journalSchema } from "../schemas/adoption.ts";
 import { damaged, type DecodedState, type Intact, STATE_VERSION } from "../schemas/envelope.ts";
-import { decodeState, encodeState } from "./codec.ts";
+import { checksumOf, decodeState, encodeState } from "./codec.ts";
+import {
+  applyRecords,
+  decodeRecords,
+  encodeRecords,
+  type RecordKey,
+  recordsPath,
+  type WrittenState,
+} from "./records.ts";
 import type { Json } from "../../lib/json.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { Files } from "../ports.ts";
-import { type Durable, freshDurable } from "../../raft/model/types.ts";
+import { type Durable, freshDurable, type Position } from "../../raft/model/types.ts";
 import { healthRecordSchema } from "../schemas/health_events.ts";
 import { affectedReaderSchema, readerSchema } from "../schemas/readers.ts";
 import { durableSchema, encodeDurable } from "../schemas/raft.ts";
@@ -205,6 +213,11 @@ export class Store {
   readonly #path: string;
   #stored: Stored;
   #merging: Promise<void> | null = null;
+  /** The file on disk. Null until this process has written it, during a write, and after a failed one. */
+  #written: WrittenState | null = null;
+  #writes = 0;
+  /** The checksum that the file of records names. */
+  #extended: string | null = null;
 
   private constructor(files: Files, path: string, stored: Stored) {
     this.#files = files;
@@ -218,7 +231,8 @@ export class Store {
     path: string,
     begin: { readonly member: string },
   ): Promise<Store> {
-    const decoded = readStateFile(await files.read("openState", path));
+    const text = await files.read("openState", path);
+    const decoded = readStateFile(text);
     switch (decoded.kind) {
       case "missing": {
         const stored = { durable: freshDurable(begin.member), memory: freshMemory };
@@ -227,8 +241,14 @@ export class Store {
         await store.#write();
         return store;
       }
-      case "intact":
-        return new Store(files, path, decoded.stored);
+      case "intact": {
+        const records = decodeRecords(await files.read("openRecords", recordsPath(path)));
+        const written = { durable: decoded.stored.durable, checksum: checksumOf(text ?? "") };
+        const durable = applyRecords(written, records);
+        const store = new Store(files, path, { ...decoded.stored, durable });
+        store.#extended = records?.state ?? null;
+        return store;
+      }
       case "damaged":
         throw unreadable(path, decoded.reason);
       case "newer":
@@ -259,6 +279,17 @@ export class Store {
     return this.#merging ??= this.#writeUntilCurrent();
   }
 
+  /** Like `saveDurable` for one record. If that has only grown, the state file is not written again. */
+  async saveRecord(key: RecordKey, record: Position): Promise<void> {
+    const durable = { ...this.#stored.durable, [key]: record };
+    const written = this.#written;
+    const text = written && encodeRecords(written, durable);
+    if (written === null || text === null) return await this.saveDurable(durable);
+    this.#stored = { ...this.#stored, durable };
+    this.#extended = written.checksum;
+    await this.#files.writeDurably("saveRecord", recordsPath(this.#path), text);
+  }
+
   /** Updates the given fields. Resolves when they are on disk. */
   async remember(change: Partial<NodeMemory>): Promise<void> {
     this.#stored = { ...this.#stored, memory: { ...this.#stored.memory, ...change } };
@@ -277,11 +308,20 @@ export class Store {
   }
 
   async #write(): Promise<void> {
-    await this.#files.writeDurably("saveState", this.#path, encodeStateFile(this.#stored)).catch(
-      (cause) => {
-        throw new StateWriteError(messageOf(cause), { cause });
-      },
-    );
+    const { durable } = this.#stored;
+    const number = ++this.#writes;
+    this.#written = null;
+    const text = encodeStateFile(this.#stored);
+    const checksum = checksumOf(text);
+    await Promise.all([
+      this.#files.writeDurably("saveState", this.#path, text),
+      // The state has returned to an earlier one, whose records must not apply again.
+      checksum === this.#extended &&
+      this.#files.writeDurably("saveRecord", recordsPath(this.#path), ""),
+    ]).catch((cause) => {
+      throw new StateWriteError(messageOf(cause), { cause });
+    });
+    if (number === this.#writes) this.#written = { durable, checksum };
   }
 }
 

@@ -10,11 +10,11 @@ import { encodeStateFile, freshMemory, Store } from "./store.ts";
 const path = "/meta/state.json";
 
 function memoryFiles(): Files {
-  let kept: string | null = null;
+  const kept = new Map<string, string>();
   return {
-    read: () => Promise.resolve(kept),
-    writeDurably: (_call, _path, text) => {
-      kept = text;
+    read: (_call, path) => Promise.resolve(kept.get(path) ?? null),
+    writeDurably: (_call, path, text) => {
+      kept.set(path, text);
       return Promise.resolve();
     },
   };
@@ -107,4 +107,68 @@ Deno.test("a file of any version is read with its record, and written as version
     await store.remember({ stopped: true });
     assert.equal(JSON.parse(await files.read("test", path) ?? "").version, 3);
   }
+});
+
+const uuidOf = (n: number) => `${String(n).padStart(8, "0")}-2222-3333-4444-555555555555`;
+const manyUuids = Array.from({ length: 1_000 }, (_, n) => `${uuidOf(n)}:1`).join(",");
+const recordUpTo = (last: number) => `${manyUuids},${uuidOf(1_000)}:1-${last}` as Position;
+
+async function storeWithRecord() {
+  const files = memoryFiles();
+  const lengths: number[] = [];
+  const writeDurably: Files["writeDurably"] = (call, path, text) => {
+    lengths.push(text.length);
+    return files.writeDurably(call, path, text);
+  };
+  const store = await Store.open({ ...files, writeDurably }, path, { member: "m" });
+  await store.saveRecord("committed", recordUpTo(2));
+  lengths.length = 0;
+  const reopened = async () => (await Store.open(files, path, { member: "other" })).current.durable;
+  return { files, store, lengths, reopened };
+}
+
+Deno.test("a growing record takes a small write, and is read back whole", async () => {
+  const { store, lengths, reopened } = await storeWithRecord();
+  for (const last of [5, 900]) {
+    await store.saveRecord("committed", recordUpTo(last));
+    assert.equal((await reopened()).committed, recordUpTo(last));
+  }
+  assert.ok(Math.max(...lengths) < 400, `${lengths}`);
+});
+
+Deno.test("a record that shrinks or is removed does not return after a restart", async () => {
+  const { store, reopened } = await storeWithRecord();
+  await store.saveRecord("committed", recordUpTo(9));
+  await store.saveRecord("committed", manyUuids as Position);
+  assert.equal((await reopened()).committed, manyUuids);
+  await store.saveRecord("committed", recordUpTo(9));
+  await store.saveDurable(freshDurable("m"));
+  assert.equal((await reopened()).committed, undefined);
+});
+
+Deno.test("a record that returns to the state file's value does not grow again at a restart", async () => {
+  const { store, reopened } = await storeWithRecord();
+  const { durable } = store.current;
+  await store.saveRecord("committed", recordUpTo(9));
+  await store.saveDurable(durable);
+  assert.equal((await reopened()).committed, recordUpTo(2));
+});
+
+Deno.test("a record survives later writes of the state file, also one that is in progress", async () => {
+  const { store, reopened } = await storeWithRecord();
+  await store.saveRecord("committed", recordUpTo(5));
+  await store.remember({ stopped: true });
+  assert.equal((await reopened()).committed, recordUpTo(5));
+  await Promise.all([
+    store.remember({ stopped: false }),
+    store.saveRecord("committed", recordUpTo(6)),
+  ]);
+  assert.equal((await reopened()).committed, recordUpTo(6));
+});
+
+Deno.test("a damaged file of records leaves the record of the state file", async () => {
+  const { files, store, reopened } = await storeWithRecord();
+  await store.saveRecord("committed", recordUpTo(5));
+  await files.writeDurably("test", `${path}.records`, "{");
+  assert.equal((await reopened()).committed, recordUpTo(2));
 });

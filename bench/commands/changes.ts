@@ -35,11 +35,11 @@ export const accounts: Group = async ({ cluster, timer, primary, replica, name }
   const create = (user: string, on: string) =>
     byClient([primary], `CREATE USER ${user} IDENTIFIED BY '${password}'; GRANT ${on} TO ${user}`);
   await timer.command(replica, "mysql createuser", {
-    args: [`${name}a`, "%", ...file],
+    args: [`${name}a`, "%", "NO", ...file],
     manual: create(`${name}x`, "SELECT, INSERT, UPDATE, DELETE ON *.*"),
   });
   await timer.command(replica, "mysql createsuperuser", {
-    args: [`${name}b`, "%", ...file],
+    args: [`${name}b`, "%", "NO", ...file],
     manual: create(`${name}y`, "ALL ON *.*"),
   });
   const grants = ["--database", "shop", "--table", "*", "--host", "%", "--privs", "SELECT"];
@@ -67,7 +67,7 @@ export const security: Group = async ({ cluster, timer, replica, name }) => {
   const authority = ["--dir", `${cluster.directory}/${name}`];
   await timer.command(replica, "tls init", { args: authority });
   await timer.command(replica, "tls issue", { args: ["127.0.0.1", ...authority] });
-  await timer.command(replica, "tls share");
+  await timer.command(replica, "tls share --new-ca");
   await timer.command(replica, "tls enable");
   await timer.command(replica, "invite 127.0.0.9");
   await timer.command(replica, "tls disable");

@@ -22,6 +22,7 @@ import { withNameResolution } from "../../sandbox/sandbox_options.ts";
 import { sequence } from "../../tests/lab/profile/full_binlog.ts";
 import { addYear } from "../../tests/lab/profile/year.ts";
 import { startCluster } from "../../tests/lab/start_cluster.ts";
+import { requireTls } from "../../tests/lab/tls.ts";
 import { conditions, positiveInteger, print, table } from "../measure.ts";
 import * as changes from "./changes.ts";
 import * as data from "./data.ts";
@@ -60,6 +61,7 @@ if (!selected.every((name) => Object.hasOwn(groups, name))) {
 const timer = new Timer();
 await using cluster = await startCluster({
   profile: size.profile,
+  prepare: requireTls("prefer"),
   // The manual clone logs in as root.
   editServer: withNameResolution,
 });

@@ -25,11 +25,10 @@ export const api: Group = async ({ cluster, timer, primary, replica, name }) => 
   await time("resume", () => client.resume());
   await time("rebuild", () => client.rebuild({ node, dryRun: true }), " (dry run)");
   await time("switchover", () => client.switchover({ dryRun: true }), " (dry run)");
-  await time("switchover", () => client.switchover());
-  await cluster.waitHealthy();
   const { job } = await time("backup", () => client.backup());
   await time("jobs", () => client.jobs());
   await time("job", () => client.job(job!));
   await time("cancelJob", () => client.cancelJob(job!));
+  await time("switchover", () => client.switchover());
   await primary.xenonOk("token", "revoke", name);
 };

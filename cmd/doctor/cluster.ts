@@ -32,7 +32,7 @@ import { named } from "../../agent/diagnosis/registry/problems.ts";
 
 interface LocalHost extends CommandContext {
   /** Null if the configuration is invalid. */
-  readonly diagnostics: Diagnostics | null;
+  readonly diagnostics: Promise<Diagnostics | null>;
 }
 
 export interface ClusterFindings {
@@ -86,41 +86,20 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
   // Several logins in a row may each wait ten seconds for DNS.
   const deadlineMs = local.timeoutMs ?? 40_000;
   const answering = nodes.filter((node) => "ok" in node).map(({ id }) => id);
-  const remote = await Promise.all(
-    answering.filter((id) => id !== cluster.local).map(async (id) => {
-      const sentAt = local.env.date();
-      const answer = await callPeer(cluster, id, {
-        method: "node.checkup",
-        params: { thorough: true },
-        deadlineMs,
-      });
-      if ("ok" in answer) {
-        const { ok: diagnostics } = answer;
-        // The member read its clock at some time during the call.
-        const readAt = Math.min(Math.max(diagnostics.date, sentAt), local.env.date());
-        const member = { id, diagnostics, aheadMs: diagnostics.date - readAt };
-        return { id, member, findings: diagnostics.findings.map(fromReleased) };
-      }
-      return { id, member: [], findings: uncheckedHost(answer.failed) };
-    }),
-  );
-  const members: readonly Member[] = [
-    ...local.diagnostics === null
-      ? []
-      : [{ id: cluster.local, diagnostics: local.diagnostics, aheadMs: 0 }],
-    ...remote.flatMap(({ member }) => member),
-  ];
-  // Agents of different versions refuse the calls for these checks.
+  // Agents of different versions refuse the calls for the checks between members.
   const isMixed = hasMixedVersions(nodes, local.env.version);
-  const [preflight, ssh, caKey, objects, newestBackup] = isMixed
-    ? [[], [], [], [], []]
-    : await Promise.all([
-      runPreflight(cluster, nodes, deadlineMs),
-      checkSsh(cluster, members, deadlineMs),
-      checkCaKey(cluster, answering, deadlineMs),
-      compareObjects(cluster, answering, deadlineMs),
-      checkNewestBackup(cluster, view, deadlineMs),
-    ]);
+  const between = <T>(check: () => Promise<readonly T[]>) => isMixed ? [] : check();
+  const [{ remote, members }, preflight, caKey, objects, newestBackup, backups] = await Promise.all(
+    [
+      checkHosts(cluster, answering, { ...local, deadlineMs }),
+      between(() => runPreflight(cluster, nodes, deadlineMs)),
+      between(() => checkCaKey(cluster, answering, deadlineMs)),
+      between(() => compareObjects(cluster, answering, deadlineMs)),
+      between(() => checkNewestBackup(cluster, view, deadlineMs)),
+      view?.cluster ? checkBackups(cluster, statusesOf(nodes), deadlineMs) : [],
+    ],
+  );
+  const ssh = await between(() => checkSsh(cluster, members, deadlineMs));
   const covered = (id: string): readonly string[] => [
     ...(members.find((member) => member.id === id)?.diagnostics.findings ?? [])
       .filter(({ severity }) => severity !== "good")
@@ -143,13 +122,45 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       ...on("", [...compareDiagnostics(members), ...preflight, ...ssh, ...caKey, ...newestBackup]),
       ...findingsOfMembers(objects),
       ...on("", checkVersions(nodes, local.env.version)),
-      ...on("", view?.cluster ? await checkBackups(cluster, statusesOf(nodes), deadlineMs) : []),
+      ...on("", backups),
       ...on("", repositoryLines(view).map((message) => ({ name: "repository_state", message }))),
     ],
     unreachable: unreachableIn(gathered),
     isManaged: view?.role === "LEADER",
     names: memberNamesOf(gathered),
   };
+}
+
+/** `remote` has the findings of the other members, and `members` also this host's facts. */
+async function checkHosts(
+  cluster: Cluster,
+  ids: readonly string[],
+  { env, deadlineMs, ...local }: LocalHost & { readonly deadlineMs: number },
+) {
+  const remote = await Promise.all(
+    ids.filter((id) => id !== cluster.local).map(async (id) => {
+      const sentAt = env.date();
+      const answer = await callPeer(cluster, id, {
+        method: "node.checkup",
+        params: { thorough: true },
+        deadlineMs,
+      });
+      if ("ok" in answer) {
+        const { ok: diagnostics } = answer;
+        // The member read its clock at some time during the call.
+        const readAt = Math.min(Math.max(diagnostics.date, sentAt), env.date());
+        const member = { id, diagnostics, aheadMs: diagnostics.date - readAt };
+        return { id, member, findings: diagnostics.findings.map(fromReleased) };
+      }
+      return { id, member: [], findings: uncheckedHost(answer.failed) };
+    }),
+  );
+  const diagnostics = await local.diagnostics;
+  const members: readonly Member[] = [
+    ...diagnostics === null ? [] : [{ id: cluster.local, diagnostics, aheadMs: 0 }],
+    ...remote.flatMap(({ member }) => member),
+  ];
+  return { remote, members };
 }
 
 /** Includes the version of this program, whose calls are refused in the same way. */

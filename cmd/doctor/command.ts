@@ -78,21 +78,23 @@ export const doctorCommand = command({
         steps: observedSteps(observed),
       };
     };
-    let host = await check();
+    let checking = check();
     const failures: unknown[] = [];
-    if (options.fix && host.facts !== null) {
-      const checked = { ...host, facts: host.facts, configPath: lookup.found?.path ?? null };
+    const members = options.here ? null : lookup.found;
+    if (options.fix) {
+      const { facts, findings } = await checking;
       const how = { yes: options.yes, onFailure: (error: unknown) => void failures.push(error) };
-      if (await applyFixes(checked, how, { ...context, doctor })) host = await check();
+      const checked = facts && { facts, findings, configPath: lookup.found?.path ?? null };
+      if (checked && await applyFixes(checked, how, { ...context, doctor })) checking = check();
+      await checking;
+      if (members !== null) await fixObjects(members, options, context);
     }
-    if (options.fix && !options.here && lookup.found !== null) {
-      await fixObjects(lookup.found, options, context);
-    }
+    const [host, cluster] = await Promise.all([
+      checking,
+      members === null ? noCluster : checkMembers(checking, members, context),
+    ]);
     const node = config?.server.id ?? "";
     const own = [...ofConfig, ...host.findings].map((finding) => ({ ...finding, node }));
-    const cluster = lookup.found === null || options.here
-      ? noCluster
-      : await checkMembers(host.facts, lookup.found, context);
     const reported = mergeServerFindings([...own, ...cluster.findings]);
     const findings = [...cluster.unreachable, ...reported];
     const steps = nextSteps(host.findings, host.facts, { ...cluster, fix: options.fix });
@@ -114,14 +116,18 @@ export const doctorCommand = command({
   },
 });
 
+/** Runs while this host is still being checked. The caller reports a failure of that. */
 async function checkMembers(
-  facts: HostFacts | null,
+  host: Promise<{ readonly facts: HostFacts | null }>,
   found: FoundConfig,
   context: CommandContext,
 ): Promise<ClusterFindings> {
   try {
     const cluster = await context.services.openCluster(found);
-    const diagnostics = facts === null ? null : diagnosticsOf(facts, context.env.date());
+    const diagnostics = host.then(
+      ({ facts }) => facts && diagnosticsOf(facts, context.env.date()),
+      () => null,
+    );
     return await checkCluster(cluster, { ...context, diagnostics });
   } catch (error) {
     // The host is in no cluster yet, or its own findings report a bad configuration or secret.

@@ -3337,7 +3337,9 @@ var repositoryStatusSchema = v11.object({
   }))
 });
 var statusParamsSchema = v11.nullish(v11.object({
-  checkNewest: v11.optional(v11.boolean())
+  checkNewest: v11.optional(v11.boolean()),
+  /** Until there is a backup: opens a new repository, and looks for a finished job, in the background. */
+  refresh: v11.optional(v11.boolean())
 }));
 var backupStatusSchema = v11.object({
   /** Only with `checkNewest`: an object that the newest backup lacks, or null. */

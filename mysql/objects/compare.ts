@@ -49,8 +49,8 @@ export async function compareKind(
     if (isReplicated(kind) && buckets !== null) after = executed;
     return new Map(entries.map((entry) => [entry.id, entry]));
   };
-  let left = unequal(await read("primary", null), await read("replica", null))
-    .toSorted((one, other) => one.bucket - other.bucket);
+  const sums = await Promise.all([read("primary", null), read("replica", null)]);
+  let left = unequal(...sums).toSorted((one, other) => one.bucket - other.bucket);
   // Buckets also differ if their objects are equal apart from comments.
   while (left.length > 0) {
     const listed = firstToList(left);

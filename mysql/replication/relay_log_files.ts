@@ -1,5 +1,6 @@
 /** Makes what a server has written to its relay log durable, without its help. */
 import { dirname } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { unlessMissing } from "../../lib/files.ts";
 import { listLogFiles } from "../binary_log/files.ts";
 import { isLaterLog } from "../binary_log/log_file.ts";
@@ -12,6 +13,8 @@ export class RelayLogFiles {
   readonly #index: string;
   /** The newest file, and its state before the last sync that succeeded. */
   #synced: { readonly path: string; readonly state: FileState } | null = null;
+  /** The same for the index, which a rotation or a purge replaces. */
+  #syncedIndex: FileState | null = null;
 
   /** Takes relay_log_basename and relay_log_index. */
   constructor(base: string, index: string) {
@@ -25,8 +28,11 @@ export class RelayLogFiles {
     const newest = paths.at(-1);
     if (newest === undefined || state === null) return [];
     // MySQL writes to a new file only after it has renamed the index, and syncs no directory for that.
+    const index = this.#index === "" ? null : await stateOf(this.#index);
     const listing = this.#index === "" ? [] : [this.#index, dirname(this.#index)];
-    const others = [...new Set([dirname(this.#base), ...listing])];
+    const hasOnlyGrown = state.file === this.#synced?.state.file && newest === this.#synced.path &&
+      index !== null && isDeepStrictEqual(index, this.#syncedIndex);
+    const others = hasOnlyGrown ? [] : [...new Set([dirname(this.#base), ...listing])];
     const syncFiles = async () => {
       for (const path of paths) await syncPath(path);
     };
@@ -35,6 +41,7 @@ export class RelayLogFiles {
       if (result.status === "rejected") throw result.reason;
     }
     this.#synced = { path: newest, state };
+    this.#syncedIndex = index;
     return [...paths, ...others];
   }
 
@@ -79,6 +86,7 @@ const calls = {
   fsync: { parameters: ["i32"], result: "i32", nonblocking: true },
   close: { parameters: ["i32"], result: "i32", nonblocking: true },
 } as const;
+let libc: Deno.DynamicLibrary<typeof calls> | undefined;
 const readOnlyClosedOnExec = 0o2000000;
 
 /**
@@ -86,9 +94,7 @@ const readOnlyClosedOnExec = 0o2000000;
  * that call frees up to a gigabyte, and would delay heartbeats.
  */
 async function syncPath(path: string): Promise<void> {
-  const library = Deno.dlopen("libc.so.6", calls);
-  using _loaded = { [Symbol.dispose]: () => library.close() };
-  const { open, fsync, close } = library.symbols;
+  const { open, fsync, close } = (libc ??= Deno.dlopen("libc.so.6", calls)).symbols;
   const handle = await open(new TextEncoder().encode(`${path}\0`), readOnlyClosedOnExec);
   if (handle < 0) {
     // The error number is lost on the other thread, so a second attempt finds the cause.

@@ -11,6 +11,11 @@ function relayLog() {
     [Symbol.dispose]: () => Deno.removeSync(directory, { recursive: true }),
     write: (...numbers: number[]) =>
       numbers.forEach((number) => Deno.writeTextFileSync(pathOf(number), "x", { append: true })),
+    /** As MySQL does it, by a rename. */
+    replaceIndex() {
+      Deno.writeTextFileSync(`${directory}/lists/new`, "relay.000001\n");
+      Deno.renameSync(`${directory}/lists/new`, `${directory}/lists/relay.index`);
+    },
     remove: (...numbers: number[]) => numbers.forEach((number) => Deno.removeSync(pathOf(number))),
     sync: async () => (await files.sync()).map((path) => relative(directory, path)),
     async syncedNumbers() {
@@ -27,6 +32,22 @@ Deno.test("a relay log is synced with its index and directories, and only after 
     assert.deepEqual(await log.sync(), ["logs/relay.000001", "logs", "lists/relay.index", "lists"]);
     assert.deepEqual(await log.sync(), []);
   }
+});
+
+Deno.test("the index and the directories are synced again only after they have changed", async () => {
+  using log = relayLog();
+  const others = ["logs", "lists/relay.index", "lists"];
+  log.replaceIndex();
+  log.write(1);
+  assert.deepEqual(await log.sync(), ["logs/relay.000001", ...others]);
+  log.write(1);
+  assert.deepEqual(await log.sync(), ["logs/relay.000001"]);
+  log.write(2);
+  assert.deepEqual(await log.sync(), ["logs/relay.000001", "logs/relay.000002", ...others]);
+  // The new file was seen before the index listed it.
+  log.replaceIndex();
+  log.write(2);
+  assert.deepEqual(await log.sync(), ["logs/relay.000002", ...others]);
 });
 
 Deno.test("the sync follows rotations, purges and resets", async () => {

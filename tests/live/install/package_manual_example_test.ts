@@ -31,7 +31,7 @@ Deno.test(
     for (const { systemd, address } of all) {
       const path = systemd.path("/etc/xenon/xenon.toml");
       const text = fillIn(Deno.readTextFileSync(path), { "server.endpoint": address });
-      Deno.writeTextFileSync(path, text.replace(/^#(?=service = )/m, ""));
+      Deno.writeTextFileSync(path, text);
     }
     for (const line of start) await enter(line, hosts, operator);
 

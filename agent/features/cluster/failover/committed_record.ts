@@ -2,6 +2,7 @@
 import { messageOf } from "../../../../lib/text.ts";
 import type { Position } from "../../../../raft/model/types.ts";
 import type { Clock, Log } from "../../../ports.ts";
+import type { RecordKey } from "../../../state/records.ts";
 import type { Store } from "../../../state/store.ts";
 
 /** Minimum time between writes. Peers are answered from memory, which is at most one poll old. */
@@ -10,10 +11,8 @@ const writeEveryMs = 1_000;
 export interface CommittedRecordOptions {
   readonly clock: Pick<Clock, "now">;
   readonly log: Log;
-  readonly store: Pick<Store, "current" | "saveDurable">;
+  readonly store: Pick<Store, "current" | "saveRecord">;
 }
-
-type RecordKey = "committed" | "heard";
 
 /** Writes outside the Raft loop, so that a slow disk does not delay heartbeats. */
 export class CommittedRecord {
@@ -33,7 +32,7 @@ export class CommittedRecord {
     if (record === undefined || clock.now() < this.#nextAt) return;
     if (record === store.current.durable[this.#key] && !this.#failed) return;
     this.#nextAt = Infinity;
-    store.saveDurable({ ...store.current.durable, [this.#key]: record }).then(() => {
+    store.saveRecord(this.#key, record).then(() => {
       this.#failed = false;
     }, (error) => {
       const message = `Cannot record the committed GTID set: ${messageOf(error)}`;

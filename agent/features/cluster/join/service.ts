@@ -34,6 +34,7 @@ import type { Params } from "../../../schemas/methods.ts";
 import { seal, SEAL_NONCE_BYTES, type Sealing, unseal } from "../../../transport/rpc/sealing.ts";
 
 export interface JoinOptions extends InvitationOptions, Pick<Context, "node"> {
+  readonly location: Pick<Context["location"], "service">;
   readonly history: Pick<Context, "recordEvent">;
   readonly config: RunningConfig;
   readonly tls: () => TlsTexts | null;
@@ -124,10 +125,11 @@ export class JoinService {
 
   /** Outside a cluster the agent does not restart MySQL, so systemd must do it until then. */
   async #finish(): Promise<{ readonly changed: boolean }> {
-    const { config, node } = this.#options;
-    const { service } = config.mysql;
+    const { config, node, location: { service } } = this.#options;
     if (!node()?.status().members.includes(config.server.id)) throw new Error("it is not a member");
-    if (service === null || await checkAutoStart(config) === null) return { changed: false };
+    if (service === null || await checkAutoStart(config, service) === null) {
+      return { changed: false };
+    }
     await disableAutoStart({ service });
     return { changed: true };
   }

@@ -64,6 +64,7 @@ async function openIssuer(tls = true) {
     files: { read, writeDurably },
     date: () => state.now,
     node: () => null,
+    location: { service: null },
     history: { recordEvent: () => {} },
     tls: () => tls ? own : null,
   };

@@ -148,13 +148,18 @@ export class BackupService implements AsyncDisposable {
 
   methods(): RpcMethods {
     return serve({
-      "backup.status": async (params) => ({
-        ...params?.checkNewest && {
-          missingObject: await this.#leadership?.archive.checkNewestBackup() ?? null,
-        },
-        ...this.status(),
-        retention: policyOf(this.#options.config.repository),
-      }),
+      "backup.status": async (params) => {
+        if (params?.refresh && !this.summary()?.lastBackupAt) {
+          for (const task of [this.#rounds, this.#duties]) task.runNow();
+        }
+        return {
+          ...params?.checkNewest && {
+            missingObject: await this.#leadership?.archive.checkNewestBackup() ?? null,
+          },
+          ...this.status(),
+          retention: policyOf(this.#options.config.repository),
+        };
+      },
       "backup.test": (params, run) => refusing(() => this.#test(params, run)),
       "backup.start": (params) => refusing(() => this.#startJob(params)),
     });

@@ -91,64 +91,64 @@ export async function readHostFacts(
 ): Promise<HostFacts> {
   const { witness } = config.raft;
   const location = await readServerLocation(config);
-  const login = witness ? null : await readServerSettings(config, location, scanMs);
+  const [login, unit] = await Promise.all([
+    witness ? null : readServerSettings(config, location, scanMs),
+    loadedUnit(),
+  ]);
   const session = login?.kind === "in" ? login : null;
-  const [reachable, semiSync, copies, scarceDirectory, addresses, helpers, clockKept, port, unit] =
-    await Promise.all([
-      session === null ? null : reaches(config, session),
-      session === null || hasSemiSync(session),
-      session?.server.variables.has("plugin_dir") ? readRebuildTools(config, session) : null,
-      witness ? null : firstNearlyFull(
-        session === null ? [location.dataDirectory] : writtenDirectories(session.server.variables),
-      ),
-      hostAddresses().catch(() => []),
-      config.vip === null ? [] : missingHelpers(config.vip, run),
-      isClockSynchronized(),
-      checkPort(config),
-      loadedUnit(),
-    ]);
   // Without a unit, only the caller's rights can be tested.
   const otherAgentUid = runsInUnit(unit) ? null : agentUid;
   const user = { ...agentUser(unit), ...otherAgentUid !== null && { prefix: null } };
   const service = witness ? null : location.service;
-  return {
+  const promotion = async () => [
+    ...await checkConfigured(config),
+    ...thorough ? await examineHooks(config, unit, user) : [],
+  ];
+  return await allValues({
     config,
     login,
-    reachable,
-    semiSync,
-    rebuildTools: copies,
-    fullDirectory: scarceDirectory,
-    addresses,
-    promotion: !mayLead(config) ? [] : [
-      ...await checkConfigured(config),
-      ...thorough ? await examineHooks(config, unit, user) : [],
-    ],
-    addressPrograms: helpers.map(whyFailed),
+    reachable: session && reaches(config, session),
+    semiSync: session === null || hasSemiSync(session),
+    rebuildTools: session?.server.variables.has("plugin_dir")
+      ? readRebuildTools(config, session)
+      : null,
+    fullDirectory: witness ? null : firstNearlyFull(
+      session === null ? [location.dataDirectory] : writtenDirectories(session.server.variables),
+    ),
+    addresses: hostAddresses().catch(() => []),
+    promotion: mayLead(config) ? promotion() : [],
+    addressPrograms: config.vip === null
+      ? []
+      : missingHelpers(config.vip, run).then((helpers) => helpers.map(whyFailed)),
     vipPrivileges: witness || config.vip === null || otherAgentUid !== null
       ? null
-      : vipPrivileges ?? await agentPrivileges(config.vip.address, unit),
-    refusesClients: config.vip === null || await hasNft(),
-    clockSynchronized: clockKept,
-    port,
+      : vipPrivileges ?? agentPrivileges(config.vip.address, unit),
+    refusesClients: config.vip === null || hasNft(),
+    clockSynchronized: isClockSynchronized(),
+    port: checkPort(config),
     unit,
     service,
-    autoStart: await checkAutoStart(config, location.service),
-    supervisors: session === null ? [] : await supervisorsOf(config, location, session),
-    stopHook: !thorough || service === null ? null : await readStopHook(service, unit),
-    openHome: await openHome(unit),
-    unusableUnit: service === null ? null : await whyUnusable(service),
-    unusableProgram: thorough && !witness && user.prefix !== null
-      ? await whyNotRunnable(location)
-      : null,
+    autoStart: checkAutoStart(config, location.service),
+    supervisors: session === null ? [] : supervisorsOf(config, location, session),
+    stopHook: !thorough || service === null ? null : readStopHook(service, unit),
+    openHome: openHome(unit),
+    unusableUnit: service === null ? null : whyUnusable(service),
+    unusableProgram: thorough && !witness && user.prefix !== null ? whyNotRunnable(location) : null,
     otherAgentUid,
-    unitRefusal: !thorough || service === null ? null : await readUnitRefusal(user, service),
+    unitRefusal: !thorough || service === null ? null : readUnitRefusal(user, service),
     restore: !thorough || witness || config.repository.url === ""
       ? null
-      : await readRestoreNeeds(config, user),
-    rewind: session === null ? null : await checkRewind(config, location, session.server),
-    appArmor: witness ? null : await confiningProfile(location.mysqld, workDirectoryOf(config)),
-    unwritableDirectories: otherAgentUid !== null ? [] : await closedDirectories(config),
-  };
+      : readRestoreNeeds(config, user),
+    rewind: session && checkRewind(config, location, session.server),
+    appArmor: witness ? null : confiningProfile(location.mysqld, workDirectoryOf(config)),
+    unwritableDirectories: otherAgentUid !== null ? [] : closedDirectories(config),
+  });
+}
+
+/** `Promise.all` for the values of an object. */
+async function allValues<T extends object>(object: T) {
+  const entries = Object.entries(object).map(async ([key, value]) => [key, await value]);
+  return Object.fromEntries(await Promise.all(entries)) as { [Key in keyof T]: Awaited<T[Key]> };
 }
 
 export async function readVipPrivileges(address: string): Promise<VipPrivileges> {

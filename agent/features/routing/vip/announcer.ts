@@ -66,8 +66,11 @@ export class VipAnnouncer {
 
   #announce(count: number, holds: () => boolean): void {
     if (!holds()) return;
-    if (this.#send()) this.#first.resolve(this.#options.clock.now());
-    for (const command of announceCommands(this.#options.vip)) this.#announceOnce(command, holds);
+    const isSent = this.#send();
+    if (isSent) this.#first.resolve(this.#options.clock.now());
+    // Starting a program blocks the agent, and the waiting clients are woken only after this call.
+    const commands = isSent && count === 0 ? [] : announceCommands(this.#options.vip);
+    for (const command of commands) this.#announceOnce(command, holds);
     const next = () => this.#announce(count + 1, holds);
     this.#cancel = this.#options.clock.after(nextAnnouncementMs(count), next);
   }

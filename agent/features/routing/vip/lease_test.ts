@@ -15,10 +15,11 @@ Deno.test("a released address is taken at once, without a probe, and announced",
   const stage = new VipTestHost();
   await stage.taken();
   assert.equal(stage.kernel.count("-D"), 0);
-  assert.equal(stage.kernel.count("arping -U"), 1);
+  assert.deepEqual([stage.announcedAt.length, stage.kernel.count("arping")], [1, 0]);
   await stage.lead(3_500);
-  assert.equal(stage.kernel.count("arping -U"), 4);
-  assert.equal(stage.kernel.count("arping -A"), 4);
+  assert.equal(stage.announcedAt.length, 4);
+  assert.equal(stage.kernel.count("arping -U"), 3);
+  assert.equal(stage.kernel.count("arping -A"), 3);
 });
 
 Deno.test("the address is announced before the take ends, although arping hangs", async () => {
@@ -79,11 +80,11 @@ Deno.test("an address that expired between renewals is added and announced again
   stage.confirmedAt += 1_000;
   await stage.clock.advance(2_100);
   assert.ok(!stage.kernel.present);
-  const announced = stage.kernel.count("arping -U");
+  const announced = stage.announcedAt.length;
   stage.confirm();
   await settle();
   assert.ok(stage.kernel.present && stage.address.holds());
-  assert.equal(stage.kernel.count("arping -U"), announced + 1);
+  assert.equal(stage.announcedAt.length, announced + 1);
   assert.match(stage.warnings.join("\n"), /its lease had expired between two renewals/);
   await stage.address.drop();
 });
@@ -303,10 +304,10 @@ Deno.test("a healed partition starts the announcements again", async () => {
   const stage = new VipTestHost();
   await stage.taken();
   await stage.lead(12_000);
-  const announced = stage.kernel.count("arping -U");
+  const announced = stage.announcedAt.length;
   stage.address.announce();
   await stage.lead(300);
-  assert.equal(stage.kernel.count("arping -U"), announced + 2);
+  assert.equal(stage.announcedAt.length, announced + 2);
   await stage.address.drop();
 });
 
