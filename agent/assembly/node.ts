@@ -19,6 +19,8 @@ import {
   roleOf,
   snapshot,
   sourceOf,
+  type Standing,
+  standingOf,
 } from "../features/monitoring/status/snapshot.ts";
 import { lacksRows } from "../schemas/verify.ts";
 import type { NodeStatus } from "../schemas/status.ts";
@@ -169,6 +171,11 @@ export class Node implements RunningNode {
     });
     await this.#services.database.finish();
     await this.#undoTuning();
+  }
+
+  standing(): Standing {
+    const { protocol, jobs } = this.#services;
+    return standingOf({ config: protocol, state: this.state, jobs: jobs() });
   }
 
   status(): NodeStatus {

@@ -78,7 +78,7 @@ export async function runProcess(start: Start): Promise<number> {
   using _lock = await lockStateDirectory(config.raft.stateDirectory);
   let node: Node | null = null;
   const ring = await openRing(config);
-  using logger = openAgentLog(config, { node: () => node, ring });
+  using logger = openAgentLog(config, { standing: () => node?.standing(), ring });
   using watcher = new WatcherShell({ config, clock, log: logger, found, program });
   await logWarnings({ found, read }, logger, [
     ...created === null ? [] : [created],

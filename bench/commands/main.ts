@@ -13,6 +13,7 @@
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
+import * as v from "valibot";
 import { type RouteName, routes } from "../../agent/api/routes.ts";
 import type { Tree } from "../../cmd/command.ts";
 import { buildTree } from "../../cmd/program.ts";
@@ -28,7 +29,7 @@ import * as changes from "./changes.ts";
 import * as data from "./data.ts";
 import * as reports from "./reports.ts";
 import { api, rowOf } from "./routes.ts";
-import { Timer } from "./timer.ts";
+import { deadlineMs, Timer } from "./timer.ts";
 import { type Group, ordersTable } from "./turn.ts";
 
 const sizes = {
@@ -101,6 +102,7 @@ async function prepare(cluster: Cluster): Promise<void> {
 
 async function takeTurn(group: string): Promise<void> {
   await cluster.waitHealthy(patienceMs);
+  await cluster.waitFor(isIdle, "a job is still running", deadlineMs);
   const roles = await cluster.roles();
   await timer.calibrate(roles.replica);
   const name = `n${crypto.randomUUID().slice(0, 8)}`;
@@ -109,6 +111,15 @@ async function takeTurn(group: string): Promise<void> {
     print(`The group ${group} failed: ${messageOf(error)}`);
   });
   for (const node of cluster.nodes) assert.ok(node.agentAlive, `${group}: ${node.logTail()}`);
+}
+
+/** A scheduled backup, drill or verification would slow a turn down, or make it wait. */
+async function isIdle(): Promise<boolean> {
+  const lists = await Promise.all(cluster.nodes.map((node) => node.call("jobs.list")));
+  const schema = v.object({ jobs: v.array(v.object({ state: v.string() })) });
+  return lists.every((list) =>
+    v.parse(schema, list).jobs.every(({ state }) => state !== "running")
+  );
 }
 
 function untimed(): readonly string[] {

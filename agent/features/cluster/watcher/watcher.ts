@@ -40,7 +40,7 @@ export async function runWatcher(text = takeInput(), startMs = performance.now()
   const endedAt = clock.now() - startMs;
   const { found, holder }: WatcherInput = JSON.parse(text);
   const config = await configOf(found);
-  using log = openAgentLog(config, { node: () => null, ring: new LogRing() });
+  using log = openAgentLog(config, { standing: () => undefined, ring: new LogRing() });
   try {
     await watch(
       { config, log, clock },

@@ -103,7 +103,7 @@ export interface SnapshotContext {
 /** Never queries the server, so a hung server cannot delay a status. */
 export function snapshot(context: SnapshotContext): NodeStatus {
   const { config, state } = context;
-  const { membership, term } = state.durable;
+  const { membership } = state.durable;
   const members = membership?.members ?? [];
   return {
     version: 1,
@@ -113,10 +113,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     lastSeen: context.lastSeen,
     clients: context.clients,
     ...context.pendingSettings?.length ? { pendingSettings: context.pendingSettings } : {},
-    // While a job controls the server, the node does not vote until it has caught up again.
-    role: context.jobs.controlReason === null ? roleOf(config, state) : "LEARNER",
-    term,
-    epoch: membership?.epoch ?? 0,
+    ...standingOf(context),
     leader: leaderOf(config, state),
     voters: membership === null ? [] : voters(membership).map((member) => member.id),
     idle: members.filter(({ kind }) => kind === "idle" || kind === "learner").map(({ id }) => id),
@@ -175,6 +172,18 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     promotion: state.role === "leader" && state.stage === "promoting" ? "WaitUntilAfterGTID" : "",
     settings: context.settings,
   };
+}
+
+export type Standing = Pick<NodeStatus, "role" | "term" | "epoch">;
+
+/** The part of the status that every log line has. */
+export function standingOf(
+  { config, state, jobs }: Pick<SnapshotContext, "config" | "state" | "jobs">,
+): Standing {
+  const { term, membership } = state.durable;
+  // While a job controls the server, the node does not vote until it has caught up again.
+  const role = jobs.controlReason === null ? roleOf(config, state) : "LEARNER";
+  return { role, term, epoch: membership?.epoch ?? 0 };
 }
 
 /** The role that operators see. */

@@ -1,7 +1,7 @@
 /** Opens the agent's log and its in-memory buffer. */
 import { LogRing, parseLogLines } from "./log_ring.ts";
 import type { Config as FileConfig } from "../../../config/config_shape.ts";
-import type { Context } from "../../context.ts";
+import type { NodeStatus } from "../../../schemas/status.ts";
 import { createLogger, type Logger, openLogFile, openStderr, readLogEnd } from "./logger.ts";
 
 /** Fills the buffer from the end of the log file, so that it includes the previous run. */
@@ -15,7 +15,11 @@ export async function openRing(config: FileConfig): Promise<LogRing> {
 /** The logger follows configuration reloads. */
 export function openAgentLog(
   config: FileConfig,
-  { node, ring }: Pick<Context, "node"> & { readonly ring: LogRing },
+  { standing, ring }: {
+    /** Undefined while there is no node. */
+    readonly standing: () => Pick<NodeStatus, "role" | "term" | "epoch"> | undefined;
+    readonly ring: LogRing;
+  },
 ): Logger {
   return createLogger({
     get level() {
@@ -26,7 +30,7 @@ export function openAgentLog(
     },
     keep: (line) => ring.keep(line),
     identity: () => {
-      const status = node()?.status();
+      const status = standing();
       return {
         role: status?.role ?? "STOPPED",
         id: config.server.id,
