@@ -3,6 +3,7 @@
  * ranks the replicas and refuses some; each of the others then answers for itself.
  */
 import { type Clock, pollUntil } from "../../lib/clock.ts";
+import { serialQueue } from "../../lib/serial_queue.ts";
 import { chain } from "../../raft/model/reason.ts";
 import { reasonMessage } from "../../raft/model/reason_messages.ts";
 import type { State } from "../../raft/model/state.ts";
@@ -65,8 +66,13 @@ export async function switchoverTargets(
   const isPreferred = ({ id }: Successor) => Number(id === preferred);
   const order = ranked.toSorted((one, other) => isPreferred(other) - isPreferred(one));
   const assessed: Assessed[] = [];
-  const assessNext = (successor: Successor) =>
-    assess(peers, successor, { ...options, mayAsk: !assessed.some(({ accepts }) => accepts) });
+  // The primary reads its objects for one replica at a time, and each has a time limit.
+  const inTurn = serialQueue();
+  const compare = (id: string) => inTurn(() => compareSuccessor(peers, id));
+  const assessNext = (successor: Successor) => {
+    const mayAsk = !assessed.some(({ accepts }) => accepts);
+    return assess(peers, successor, { ...options, mayAsk, compare });
+  };
   if (asksAll) assessed.push(...await Promise.all(order.map(assessNext)));
   else for (const successor of order) assessed.push(await assessNext(successor));
   return {
@@ -88,9 +94,12 @@ interface Assessed extends Pick<Successor, "id" | "refused"> {
 async function assess(
   peers: Peers,
   successor: Successor,
-  options: TargetOptions & { readonly mayAsk: boolean },
+  options: TargetOptions & {
+    readonly mayAsk: boolean;
+    readonly compare: (id: string) => ReturnType<typeof compareSuccessor>;
+  },
 ): Promise<Assessed> {
-  const { mayAsk, checksHosts = true, objects, reported = () => [] } = options;
+  const { mayAsk, compare, checksHosts = true, objects, reported = () => [] } = options;
   const { id, refused } = successor;
   const known = reported(id);
   const asks = refused === null && mayAsk && switchoverBlocker(known) === undefined;
@@ -98,7 +107,7 @@ async function assess(
     ? await Promise.all([
       ownRefusal(peers, id),
       checksHosts ? hostWarnings(peers, successor) : [],
-      objects && compareSuccessor(peers, id),
+      objects && compare(id),
     ])
     : [refused, [], null];
   const differs = objects === "refuse" && compared?.refusal;

@@ -45,11 +45,12 @@ export function encodeRecords(written: WrittenState, durable: Durable): string |
   return encodeState({ state: written.checksum, added });
 }
 
-/** A damaged file counts as a failed write: the records of the state file are older, but still true. */
-export function decodeRecords(text: string | null): Records | null {
+/** Null if the file does not exist. */
+export function decodeRecords(text: string | null): Records | "damaged" | null {
+  if (text === null) return null;
   const decoded = decodeState(text);
   const read = v.safeParse(recordsSchema, decoded.kind === "intact" && decoded.payload);
-  return read.success ? read.output : null;
+  return read.success ? read.output : "damaged";
 }
 
 export function applyRecords(

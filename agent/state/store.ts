@@ -199,10 +199,17 @@ export function readStateFile(text: string | null): StateFile {
     : damaged(v.summarize(result.issues));
 }
 
-export function encodeStateFile({ durable, memory }: Stored): string {
-  const payload = { durable: encodeDurable(durable), memory } as unknown as Json;
+/**
+ * `follows` is the checksum of the last state file that had a file of records. It is never read, but
+ * makes this file differ from that one even if the state is the same again.
+ */
+export function encodeStateFile({ durable, memory }: Stored, follows?: string): string {
+  const payload = { durable: encodeDurable(durable), memory, follows } as unknown as Json;
   return encodeState(payload, STATE_VERSION);
 }
+
+/** Ten minutes of writes. It limits what is forgotten if the file of records is deleted. */
+const recordWritesMax = 600;
 
 /** The disk is full, read-only or stalled. */
 export class StateWriteError extends Error {}
@@ -217,7 +224,8 @@ export class Store {
   #written: WrittenState | null = null;
   #writes = 0;
   /** The checksum that the file of records names. */
-  #extended: string | null = null;
+  #extended: string | undefined;
+  #recordWrites = 0;
 
   private constructor(files: Files, path: string, stored: Stored) {
     this.#files = files;
@@ -243,10 +251,11 @@ export class Store {
       }
       case "intact": {
         const records = decodeRecords(await files.read("openRecords", recordsPath(path)));
+        if (records === "damaged") throw unreadable(recordsPath(path), "it is damaged");
         const written = { durable: decoded.stored.durable, checksum: checksumOf(text ?? "") };
         const durable = applyRecords(written, records);
         const store = new Store(files, path, { ...decoded.stored, durable });
-        store.#extended = records?.state ?? null;
+        store.#extended = records?.state;
         return store;
       }
       case "damaged":
@@ -284,7 +293,9 @@ export class Store {
     const durable = { ...this.#stored.durable, [key]: record };
     const written = this.#written;
     const text = written && encodeRecords(written, durable);
-    if (written === null || text === null) return await this.saveDurable(durable);
+    if (written === null || text === null || ++this.#recordWrites > recordWritesMax) {
+      return await this.saveDurable(durable);
+    }
     this.#stored = { ...this.#stored, durable };
     this.#extended = written.checksum;
     await this.#files.writeDurably("saveRecord", recordsPath(this.#path), text);
@@ -311,17 +322,12 @@ export class Store {
     const { durable } = this.#stored;
     const number = ++this.#writes;
     this.#written = null;
-    const text = encodeStateFile(this.#stored);
-    const checksum = checksumOf(text);
-    await Promise.all([
-      this.#files.writeDurably("saveState", this.#path, text),
-      // The state has returned to an earlier one, whose records must not apply again.
-      checksum === this.#extended &&
-      this.#files.writeDurably("saveRecord", recordsPath(this.#path), ""),
-    ]).catch((cause) => {
+    this.#recordWrites = 0;
+    const text = encodeStateFile(this.#stored, this.#extended);
+    await this.#files.writeDurably("saveState", this.#path, text).catch((cause) => {
       throw new StateWriteError(messageOf(cause), { cause });
     });
-    if (number === this.#writes) this.#written = { durable, checksum };
+    if (number === this.#writes) this.#written = { durable, checksum: checksumOf(text) };
   }
 }
 

@@ -57,7 +57,8 @@ Deno.test("a state file of the first release has no restart risks and no relay l
     memory: { errant: "", monitor: null },
   };
   const text = encodeState(payload as Json);
-  const files: Files = { ...memoryFiles(), read: () => Promise.resolve(text) };
+  const files = memoryFiles();
+  await files.writeDurably("test", path, text);
   const store = await Store.open(files, path, { member: "other" });
   assert.deepEqual(store.current.durable, freshDurable("m"));
   const forgets = { process: null, host: "sync_relay_log=10000 loses received transactions" };
@@ -166,9 +167,15 @@ Deno.test("a record survives later writes of the state file, also one that is in
   assert.equal((await reopened()).committed, recordUpTo(6));
 });
 
-Deno.test("a damaged file of records leaves the record of the state file", async () => {
+Deno.test("the state file is never more than 600 records behind", async () => {
+  const { store, lengths } = await storeWithRecord();
+  for (let last = 3; last < 604; last++) await store.saveRecord("committed", recordUpTo(last));
+  assert.equal(lengths.findIndex((length) => length > manyUuids.length), 600);
+});
+
+Deno.test("a damaged file of records stops the agent, like a damaged state file", async () => {
   const { files, store, reopened } = await storeWithRecord();
   await store.saveRecord("committed", recordUpTo(5));
   await files.writeDurably("test", `${path}.records`, "{");
-  assert.equal((await reopened()).committed, recordUpTo(2));
+  await assert.rejects(reopened(), /Cannot use state file "\/meta\/state\.json\.records"/);
 });

@@ -76,13 +76,11 @@ if (values.only === undefined) print(`Not timed: ${untimed().join(", ")}`);
 
 async function prepare(cluster: Cluster): Promise<void> {
   const { primary, replica } = await cluster.roles();
+  const values = "RAND() * 1e5, RAND() * 1e4, NOW() - INTERVAL RAND() * 1e7 SECOND, " +
+    `HEX(RANDOM_BYTES(1 + RAND() * 60)) FROM ${sequence(4)}`;
   const batches = Array.from(
     { length: size.rows / 10_000 },
-    (_, at) =>
-      `INSERT INTO ${ordersTable} SELECT ${at * 10_000} + n, RAND() * 1e5, RAND() * 1e4, ` +
-      `NOW() - INTERVAL RAND() * 1e7 SECOND, HEX(RANDOM_BYTES(1 + RAND() * 60)) FROM ${
-        sequence(4)
-      }`,
+    (_, at) => `INSERT INTO ${ordersTable} SELECT ${at * 10_000} + n, ${values}`,
   );
   await primary.sql(
     "CREATE DATABASE shop",

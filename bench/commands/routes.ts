@@ -9,7 +9,7 @@ export function rowOf(name: RouteName): string {
 
 const plainReads = ["whoami", "cluster", "why", "history", "samples", "backups", "audit"] as const;
 
-export const api: Group = async ({ cluster, timer, primary, replica, name }) => {
+export const api: Group = async ({ timer, primary, replica, name }) => {
   const token = await primary.xenonOk("token", "create", name, "--role", "operator");
   using client = createApiClient({ agent: `http://${primary.id}`, token });
   const time = <T>(route: RouteName, work: () => Promise<T>, note = "") =>

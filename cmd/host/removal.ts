@@ -4,7 +4,7 @@ import type { Config } from "../../agent/config/config_shape.ts";
 import { readStateFile } from "../../agent/state/store.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
-import { restoreAutoStart } from "../../mysql/server/server_service.ts";
+import { restoreAutoStart, unitsWithDropIn } from "../../mysql/server/server_service.ts";
 import { packagedConfig } from "../lookup.ts";
 import type { Environment } from "../ports.ts";
 import { readStoredMembers } from "./cluster.ts";
@@ -65,7 +65,8 @@ export async function whyNoRemoval(env: Environment, path: string): Promise<read
 
 export async function restoreMysqlUnit(env: Environment, path: string): Promise<void> {
   const config = await validConfig(env, path);
-  for (const service of config?.mysql.service ? [config.mysql.service] : ["mysql", "mysqld"]) {
+  const detectable = new Set(["mysql", "mysqld", ...unitsWithDropIn()]);
+  for (const service of config?.mysql.service ? [config.mysql.service] : detectable) {
     const message = await restoreAutoStart({ service }).catch(String);
     if (message !== null) env.report(`xenon: ${message}`);
   }

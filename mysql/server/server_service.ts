@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { describeResult, type ProcessResult, run, succeeded } from "../../lib/process.ts";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { makeOpenDirectory, unlessMissing, writeAtomically } from "../../lib/files.ts";
+import { makeOpenDirectory, namesIn, unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { UnitRefusal } from "./restart.ts";
 import { readUserBytes } from "../../lib/text_file.ts";
 
@@ -149,8 +149,16 @@ export async function restoreAutoStart(unit: Unit): Promise<string | null> {
   return `systemd starts ${unit.service} again, at boot and after a crash`;
 }
 
+/** The units that `disableAutoStart` has given a drop-in, also detected ones. */
+export function unitsWithDropIn(): readonly string[] {
+  return namesIn(unitDirectory).flatMap((name) => /^(.+)\.service\.d$/.exec(name)?.[1] ?? [])
+    .filter((service) => existsSync(dropInPath(service)));
+}
+
+const unitDirectory = "/etc/systemd/system";
+
 function dropInPath(service: string): string {
-  return `/etc/systemd/system/${service.replace(/\.service$/, "")}.service.d/xenon.conf`;
+  return `${unitDirectory}/${service.replace(/\.service$/, "")}.service.d/xenon.conf`;
 }
 
 /** Runs a systemctl command such as `restart`, and waits until it has finished. */

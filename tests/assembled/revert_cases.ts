@@ -1,5 +1,7 @@
 /** The primary of two servers and a witness returns to a snapshot of its disk, or without its state file. */
 import assert from "node:assert/strict";
+import { existsSync, rmSync } from "node:fs";
+import { storedDurable } from "../lab/stored_state.ts";
 import type { Advice } from "../../agent/diagnosis/cluster/advice.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { lastOf, parse } from "../../mysql/gtid.ts";
@@ -16,11 +18,13 @@ const pair = ({ number }: Member) => ({
 
 /** The result powers the host off, and restores its binary log and state file. */
 function snapshot({ host, mysql: { storage }, stateDirectory }: Member): () => void {
-  const files = [`${stateDirectory}/state.json`, `${storage.directory}/${binlogName}`]
-    .map((path) => ({ path, bytes: Deno.readFileSync(path) }));
+  const records = `${stateDirectory}/state.json.records`;
+  const files = [`${stateDirectory}/state.json`, records, `${storage.directory}/${binlogName}`]
+    .filter(existsSync).map((path) => ({ path, bytes: Deno.readFileSync(path) }));
   const { length } = storage.binaryLog;
   return () => {
     host.losePower();
+    rmSync(records, { force: true });
     for (const { path, bytes } of files) Deno.writeFileSync(path, bytes);
     storage.truncate(length);
   };
@@ -36,9 +40,9 @@ clusterTest(
     await primary.sql("INSERT shop.t VALUES ('lost')");
     const { gtid } = primary.mysql.storage.binaryLog.at(-1)!;
     const [uuid = "", number = ""] = gtid.split(":");
-    const heard = RegExp(`"heard": ?"[^"]*${uuid}:[\\d-]*${number}`);
-    const witnessState = () => Deno.readTextFileSync(`${witness.stateDirectory}/state.json`);
-    await waitFor(() => heard.test(witnessState()), "the witness has not stored the record");
+    const heard = RegExp(`${uuid}:[\\d-]*${number}`);
+    const stored = async () => (await storedDurable(witness.stateDirectory)).heard ?? "";
+    await waitFor(async () => heard.test(await stored()), "the witness has not stored the record");
     revert();
     witness.host.losePower();
     await Promise.all([witness, primary, replica].map((member) => member.startAgent()));

@@ -75,7 +75,7 @@ clusterTest("writes that timed out on a frozen disk do not delay the next one", 
   const thaw = Promise.withResolvers<void>();
   let writes = 0;
   Deno.open = async (path, options) => {
-    if (String(path) === `${witness.stateDirectory}/state.json.new`) {
+    if (String(path).startsWith(`${witness.stateDirectory}/state.json.`)) {
       writes++;
       await thaw.promise;
     }

@@ -10,13 +10,17 @@ function channelOf({ mysql }: Member) {
   return mysql.server?.channels.get("") ?? assert.fail("There is no channel");
 }
 
+function isStateWrite(directory: string, path: string | URL): boolean {
+  return String(path).startsWith(`${directory}/state.json.`) && String(path).endsWith(".new");
+}
+
 /** Each state write of this agent process takes this long, and is lost if the process dies first. */
 function slowStateDisk(member: Member, ms: number): void {
   // The fake runtime restores `Deno.open`.
   const { open } = Deno;
   const { agent, stateDirectory } = member;
   Deno.open = async (path, options) => {
-    if (String(path) === `${stateDirectory}/state.json.new` && member.agent === agent) {
+    if (isStateWrite(stateDirectory, path) && member.agent === agent) {
       await Promise.race([pause(ms), agent.exitCode]);
       if (!agent.isAlive) throw new Error("The agent has died");
     }

@@ -3,6 +3,7 @@
  * includes their agent's state. Their votes elect no primary, and they recover.
  */
 import assert from "node:assert/strict";
+import { storedDurable } from "../../lab/stored_state.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
@@ -218,8 +219,8 @@ async function revert(cluster: Cluster) {
   const last = await executedNumber(a);
   assert.ok(last - before === 20);
   await cluster.waitFor(async () => {
-    const state = await Deno.readTextFile(`${meta(a)}/state.json`);
-    return state.includes(`${uuid}:1-${last}`);
+    const { committed } = await storedDurable(meta(a));
+    return committed?.includes(`${uuid}:1-${last}`);
   }, "the record is on disk");
   await b.kill();
   for (const directory of directories) {

@@ -1,7 +1,6 @@
 /** The primary is reverted to a snapshot of its disk. */
 import assert from "node:assert/strict";
-import { read } from "../../../agent/host/files.ts";
-import { Store } from "../../../agent/state/store.ts";
+import { storedDurable } from "../../lab/stored_state.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
@@ -71,10 +70,8 @@ Deno.test("the manual recovers commits whose GTIDs a reverted primary has reused
   await write(primary, 10);
   const last = (await primary.executed()).match(/\d+(?=,|$)/g)!.map(Number);
   const heard = RegExp(`-${Math.max(...last)}\\b`);
-  const readOnly = { read, writeDurably: () => Promise.resolve() };
-  const stored = () => Store.open(readOnly, replica.statePath, { member: "" });
   await waitFor(
-    async () => heard.test((await stored()).current.durable.heard ?? ""),
+    async () => heard.test((await storedDurable(replica.stateDirectory)).heard ?? ""),
     "the replica has not stored the record",
   );
   await replica.kill();

@@ -117,9 +117,7 @@ export async function readHostFacts(
     ),
     addresses: hostAddresses().catch(() => []),
     promotion: mayLead(config) ? promotion() : [],
-    addressPrograms: config.vip === null
-      ? []
-      : missingHelpers(config.vip, run).then((helpers) => helpers.map(whyFailed)),
+    addressPrograms: config.vip === null ? [] : missingPrograms(config.vip),
     vipPrivileges: witness || config.vip === null || otherAgentUid !== null
       ? null
       : vipPrivileges ?? agentPrivileges(config.vip.address, unit),
@@ -180,9 +178,7 @@ async function checkPromotion(config: Config): Promise<readonly Finding[]> {
   const { vip } = config;
   const commands = await checkConfigured(config);
   if (vip === null) return commands;
-  // A program that was only slow is not missing.
-  const addressPrograms = (await missingHelpers(vip, run))
-    .filter((result) => result.ended.how !== "timeout" && !wasExhausted(result)).map(whyFailed);
+  const addressPrograms = await missingPrograms(vip);
   const addresses = await hostAddresses().catch((error) => {
     if (addressPrograms.length === 0) throw error;
     return [];
@@ -190,6 +186,12 @@ async function checkPromotion(config: Config): Promise<readonly Finding[]> {
   const errors = [...virtualIpProblems({ addresses, addressPrograms }, vip)]
     .filter(({ severity }) => severity === undefined);
   return [...commands, ...errors.map((error) => ({ ...error, name: "virtual_address" as const }))];
+}
+
+/** A program that was only slow is not missing. */
+async function missingPrograms(vip: NonNullable<Config["vip"]>): Promise<readonly string[]> {
+  return (await missingHelpers(vip, run))
+    .filter((result) => result.ended.how !== "timeout" && !wasExhausted(result)).map(whyFailed);
 }
 
 async function checkConfigured(config: Config): Promise<readonly Finding[]> {
