@@ -15,8 +15,6 @@
  * that of its job in the agent's log. It uses one member, and space for 3.5 copies.
  */
 import { parseArgs } from "node:util";
-import * as v from "valibot";
-import { backupStatusSchema } from "../agent/schemas/backup.ts";
 import { realDirectories } from "../backup/files/real_directories.ts";
 import { removeRestore } from "../backup/restore/restore_state.ts";
 import { Progress } from "../cmd/join/progress.ts";
@@ -26,7 +24,6 @@ import { parseProfile } from "../tests/lab/profile/profile.ts";
 import { withNameResolution } from "../sandbox/sandbox_options.ts";
 import { startCluster } from "../tests/lab/start_cluster.ts";
 import { pause, stopwatch } from "../lib/real_clock.ts";
-import { run } from "../lib/process.ts";
 import { quoteString } from "../mysql/sql/quote.ts";
 import { messageOf } from "../lib/text.ts";
 import { contains, parse } from "../mysql/gtid.ts";
@@ -35,6 +32,7 @@ import { caughtUpAfter, formatTimeline, timeline } from "./job_timeline.ts";
 import { rebuildManually } from "./manual_rebuild.ts";
 import { conditions, print } from "./measure.ts";
 import { descendantsOf } from "./process_use.ts";
+import { addRepository, repositoryStatus, shell } from "./repository.ts";
 
 interface Outcome {
   /** Printed below the job's row. */
@@ -151,10 +149,6 @@ async function rebuild(): Promise<string> {
   return `${stepsOn(replica)}\nCaught up after ${caughtUpAfter(timeline(replica.logPath))} s`;
 }
 
-async function shell(script: string, ...args: readonly string[]): Promise<void> {
-  outputOf(await run(["bash", "-o", "pipefail", "-ec", script, ...args], { deadlineMs }));
-}
-
 /** CLONE LOCAL and `tar | zstd | age`, without any check. */
 async function manual(): Promise<Outcome> {
   const copy = `${cluster.directory}/manual`;
@@ -169,11 +163,11 @@ async function manual(): Promise<Outcome> {
 
 /** The first backup starts as soon as there is a repository. */
 async function backup(...options: readonly string[]): Promise<Outcome> {
-  const earlier = (await repositoryStatus())?.overview?.backups.at(-1)?.name;
-  if (earlier === undefined) await addRepository();
+  const earlier = (await repositoryStatus(primary))?.overview?.backups.at(-1)?.name;
+  if (earlier === undefined) await addRepository(nodes, keyFile);
   else await xenon(replica, "backup", "now", ...options);
   for (;; await pause(sampleMs)) {
-    const repository = await repositoryStatus();
+    const repository = await repositoryStatus(primary);
     if (repository?.lastBackupError) throw new Error(repository.lastBackupError);
     const newest = repository?.overview?.backups.at(-1);
     if (newest === undefined || newest.name === earlier || repository?.running) continue;
@@ -183,26 +177,13 @@ async function backup(...options: readonly string[]): Promise<Outcome> {
   }
 }
 
-async function repositoryStatus() {
-  return v.parse(backupStatusSchema, await primary.call("backup.status")).repository;
-}
-
-async function addRepository(): Promise<void> {
-  await shell('age-keygen -o "$0"', keyFile);
-  const url = await Deno.makeTempDir({ dir: cluster.directory });
-  const section =
-    `[repository]\nurl = "${url}"\nkey-file = "${keyFile}"\nschedule = ""\ndrill-schedule = ""\n`;
-  for (const { configPath } of nodes) Deno.writeTextFileSync(configPath, section, { append: true });
-  await xenon(replica, "config", "reload", "--all");
-}
-
 /** Returns when the changes are archived, so that the next job has the machine to itself. */
 async function changes(): Promise<string> {
   await using connection = await primary.root();
   const summary = await changeRows(connection);
   const executed = parse(await primary.executed());
   const isArchived = async () =>
-    contains(parse((await repositoryStatus())?.overview?.covered ?? ""), executed);
+    contains(parse((await repositoryStatus(primary))?.overview?.covered ?? ""), executed);
   await cluster.waitFor(isArchived, "the changes are not archived", deadlineMs);
   return summary;
 }

@@ -6,6 +6,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   "archive-merge": ["archive_merge.ts", "Merging an archive of format 1"],
   "archive-requests": ["archive_requests.ts", "Objects and S3 requests of a long archive"],
   catalog: ["catalog.ts", "backup list and the plan of a restore on large repositories"],
+  copies: ["copies.ts", "A rebuild and restore --copy beside their manual methods"],
   crashes: ["crashes.ts", "Downtime of repeated crashes of the primary"],
   disturbances: ["disturbances/main.ts", "Short outages beside Group Replication; needs root"],
   idle: ["idle.ts", "CPU and memory of agents, and their cost to writes; needs root and sysbench"],

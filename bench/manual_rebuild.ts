@@ -39,7 +39,15 @@ export interface ManualRebuildOptions {
 }
 
 /** Clones the donor into a temporary server, which is started before the timing begins. */
-export async function rebuildManually(hands: ManualRebuildOptions): Promise<Timed> {
+export function rebuildManually(hands: ManualRebuildOptions): Promise<Timed> {
+  return withEmptyServer(hands, (receiver) => cloneInto(receiver, hands));
+}
+
+/** Runs `work` on a new, writable server of the donor's version. */
+export async function withEmptyServer<T>(
+  hands: Pick<ManualRebuildOptions, "directory" | "donor">,
+  work: (server: Sandbox) => Promise<T>,
+): Promise<T> {
   const [port = 0] = findFreePorts(1);
   const receiver = await createSandbox({
     mysqld: hands.donor.sandbox.mysqld,
@@ -50,7 +58,8 @@ export async function rebuildManually(hands: ManualRebuildOptions): Promise<Time
   });
   try {
     await startSandbox(receiver, { deadlineMs: startMs });
-    return await cloneInto(receiver, hands);
+    await openForWrites(receiver);
+    return await work(receiver);
   } finally {
     await removeSandbox(receiver);
   }
@@ -60,7 +69,6 @@ async function cloneInto(
   receiver: Sandbox,
   { donor, leader }: ManualRebuildOptions,
 ): Promise<Timed> {
-  await openForWrites(receiver);
   const { rootPassword } = donor.sandbox;
   const { server } = receiver;
   const process = await server.identify();
