@@ -9,7 +9,8 @@
  * - `myisam`: the step of a rebuild that copies a MyISAM table beside `mysqldump | mysql`. That table has
  *   a twentieth of the rows, with 8 KB each.
  *
- * `--steps` prints the steps of each rebuild. It needs age and zstd.
+ * `--steps` prints the steps of each rebuild. With `--jobs copy`, `--members 1` leaves out the replicas,
+ * whose appliers otherwise share this machine's cores with the primary. It needs age and zstd.
  */
 import { rm } from "node:fs/promises";
 import { parseArgs } from "node:util";
@@ -53,6 +54,7 @@ const { values } = parseArgs({
     rows: { type: "string", default: "400000" },
     runs: { type: "string", default: "3" },
     jobs: { type: "string", default: Object.keys(jobs).join() },
+    members: { type: "string", default: "3" },
     steps: { type: "boolean", default: false },
   },
 });
@@ -65,11 +67,13 @@ if (!selected.every((name) => Object.hasOwn(jobs, name))) {
 
 const mysqld = await findMysqld();
 await using cluster = await startCluster({
+  size: positiveInteger("--members", values.members),
   serverLines: ["innodb_buffer_pool_size=512M", "loose_innodb_redo_log_capacity=100M"],
-  // The manual clone logs in as root.
+  // The manual methods log in as root.
   editServer: withNameResolution,
 });
-const { primary, replica, other } = await cluster.roles();
+const primary = await cluster.waitHealthy();
+const [replica = primary, other = primary] = cluster.nodes.filter((node) => node !== primary);
 const restored = `${cluster.directory}/restore`;
 let peakMb = 0;
 /** The GTID of the first transaction after the backup. */
@@ -194,8 +198,10 @@ async function restoreAndDump(): Promise<number> {
   return await restore() + await dump(from, "orders", primary.sandbox);
 }
 
-function loginTo({ socket, rootPassword }: Sandbox): readonly string[] {
-  return ["--no-defaults", `--socket=${socket}`, "--user=root", `--password=${rootPassword}`];
+/** Over TCP with TLS, as from another host. */
+function loginTo({ bindAddress, port, rootPassword }: Sandbox): readonly string[] {
+  const account = ["--user=root", `--password=${rootPassword}`];
+  return ["--no-defaults", `--host=${bindAddress}`, `--port=${port}`, ...account];
 }
 
 /** Copies a table of `shop` into the schema `copied`. */
