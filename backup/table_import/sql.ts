@@ -27,7 +27,7 @@ export function importedValue(name: string, type: string): ImportedValue {
     select: `CAST(${value} AS BINARY)`,
     literal,
   });
-  const quoted = (value: Buffer) => `'${value}'`;
+  const quoted = (value: Buffer) => `'${value.toString()}'`;
   if (isNumbered(type)) return column(`CAST(${name} AS UNSIGNED)`, String);
   // A FLOAT is printed with only six digits unless it is converted to DOUBLE.
   if (/^(float|double)/.test(type)) return column(`${name} * 1e0`, quoted);
@@ -43,7 +43,7 @@ export function isNumbered(type: string): boolean {
 }
 
 export function hexLiteral(value: Buffer): string {
-  return `X'${value.toString("hex")}'`;
+  return `X'${value.toHex()}'`;
 }
 
 /**
