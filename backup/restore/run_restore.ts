@@ -168,6 +168,7 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   }
   if (await isHostData(run)) await run.onHostData?.({ connection, history: plan.history });
   await connection.query(`DROP USER ${restoreAccount}@localhost`, limits);
+  await connection.close();
   await server.stop();
   // MySQL may have been initialised there in the meantime.
   await assertEmpty(run);

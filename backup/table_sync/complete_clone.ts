@@ -66,6 +66,7 @@ export async function completeClone(
     const list = tableLister(reader);
     await syncTables({ source, target, list, signal, isEmpty: true, progress: throttled(control) });
     await finish(reader, source);
+    await connection.close();
     await server.stop();
   } catch (error) {
     signal.throwIfAborted();

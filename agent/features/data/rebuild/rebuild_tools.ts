@@ -4,10 +4,11 @@ import { killReason } from "../../../../mysql/server/kill_decision.ts";
 import { fixedNames } from "../../../../backup/physical/fixed_settings.ts";
 import { saveTransactions } from "../../../../backup/rebuild/saved_transactions.ts";
 import { Connection, type Endpoint } from "../../../../mysql/client/client.ts";
+import { killSessions } from "../../../../mysql/client/kill.ts";
 import { loginMsMax } from "../../../../mysql/client/slow_logins.ts";
 import { dialectOf } from "../../../../mysql/sql/dialect.ts";
 import { parse } from "../../../../mysql/gtid.ts";
-import { rowsOf, text } from "../../../../mysql/sql/rows.ts";
+import { integer, rowsOf, text } from "../../../../mysql/sql/rows.ts";
 import { checkProcess, type MysqlServer } from "../../../../mysql/server/server.ts";
 import { readStartVariables } from "../../../../mysql/server/server_location.ts";
 import type { ServerProcess } from "../../../../mysql/server/server_process.ts";
@@ -39,6 +40,8 @@ const statementMs = 30_000;
 const termMs = 10_000;
 const killedMs = 10_000;
 const serversMax = 5;
+const idleSessions = "SELECT ID AS id FROM information_schema.PROCESSLIST " +
+  "WHERE COMMAND = 'Sleep' AND USER = SUBSTRING_INDEX(USER(), '@', 1)";
 
 export function createRebuildTools(options: RebuildToolsOptions): RebuildTools {
   const { server } = options;
@@ -94,11 +97,16 @@ export function createRebuildTools(options: RebuildToolsOptions): RebuildTools {
  * The data is about to be replaced, so only the logs are flushed (innodb_fast_shutdown = 2). If the
  * server runs on this data again, it does crash recovery. An unresponsive server stops with its own
  * setting.
+ *
+ * A shutdown sleeps for two seconds if it finds a session, so the agent's idle ones are ended first.
  */
 async function stopCold(endpoint: Endpoint): Promise<void> {
   try {
     await using connection = await connect(endpoint, optionalMs);
-    await connection.query("SET GLOBAL innodb_fast_shutdown = 2", { deadlineMs: optionalMs });
+    const limits = { deadlineMs: optionalMs };
+    await connection.query("SET GLOBAL innodb_fast_shutdown = 2", limits);
+    const idle = await connection.query(idleSessions, limits);
+    await killSessions(connection, rowsOf(idle).map((row) => integer(row, "id")), limits);
   } catch {
     // The shutdown will only be slower.
   }
