@@ -9,6 +9,7 @@ const startMsMax = 24 * 3_600_000;
 /** A server that rejects the login has finished starting. */
 const deniedMsMax = 600_000;
 const pollMs = 200;
+const pollMsMin = 20;
 /** Under a service manager the process can be briefly absent, so several polls must miss it. */
 const absentMax = 3;
 
@@ -20,7 +21,7 @@ export async function waitForServer(
   const unchanged = stallTimer(ticker, deniedMsMax);
   const endsAt = ticker.now() + startMsMax;
   let absent = 0;
-  for (;;) {
+  for (let polls = 1;; polls++) {
     try {
       return await host.executed();
     } catch (error) {
@@ -31,8 +32,13 @@ export async function waitForServer(
       const denied = error instanceof DatabaseError && error.kind === "denied";
       if (unchanged(denied) && denied || ticker.now() >= endsAt) throw error;
     }
-    await ticker.wait(pollMs, signal);
+    await ticker.wait(absent > 0 ? pollMs : growingPollMs(polls), signal);
   }
+}
+
+/** The time after a poll. A small server is ready after a few, and a long wait must stay cheap. */
+export function growingPollMs(polls: number): number {
+  return Math.min(pollMs, pollMsMin + polls);
 }
 
 /**

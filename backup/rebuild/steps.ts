@@ -28,7 +28,7 @@ import type { Host, JobTask, LocalNode } from "../job/ports.ts";
 import { copyRequestOf, type RebuildOptions } from "./checks.ts";
 import { commitsNeed } from "./cluster_problems.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
-import { gtidsOfCopy, missingFrom, waitForServer } from "../job/started_copy.ts";
+import { growingPollMs, gtidsOfCopy, missingFrom, waitForServer } from "../job/started_copy.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
 import { othersProblem } from "./space.ts";
 import { compareTables } from "../physical/table_list.ts";
@@ -494,7 +494,7 @@ async function until(
     if (polls % pollsPerReport === 0) {
       run.task.report(`Waiting to ${what}; received up to ${readPosition}`);
     }
-    await ticker.wait(pollMs, run.task.signal);
+    await ticker.wait(growingPollMs(polls), run.task.signal);
   }
 }
 

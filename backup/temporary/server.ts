@@ -112,7 +112,7 @@ export class TemporaryServer implements AsyncDisposable {
     return Connection.connect({ ...login, connectMs: loginMsMax, programName: "xenon-job" });
   }
 
-  /** A clean shutdown. Throws if the server did not complete one. */
+  /** A clean shutdown, which an open session delays by two seconds. Throws if it was not completed. */
   async stop(): Promise<void> {
     await stopServerIn(this.directory);
     // The server removes its pid file as the last step.
@@ -195,7 +195,9 @@ export async function initializeServer(options: TemporaryServerOptions): Promise
   const group = await run(["id", "-g", String(uid)], { deadlineMs });
   const owner = { uid, gid: succeeded(group) ? Number(group.stdoutTail) : gid };
   await realDirectories.make(options.dataDirectory, owner);
-  await runServer({ ...options, options: [...options.options, "--initialize-insecure"] }, {
+  // With native I/O, the shutdown at the end waits half a second longer for InnoDB's threads.
+  const own = ["--innodb-use-native-aio=OFF", "--initialize-insecure"];
+  await runServer({ ...options, options: [...options.options, ...own] }, {
     deadlineMs,
     failure: "Cannot initialize the temporary MySQL server",
   });

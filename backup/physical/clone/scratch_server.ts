@@ -83,6 +83,12 @@ export function recipientOptions(offer: CloneOffer, donor: string): readonly str
   const libraries = [...new Set([cloneLibrary, ...offer.libraries])];
   return [
     "--performance-schema=ON",
+    // Only the clone's progress is read. Allocating these tables slows the start down.
+    "--performance-schema-digests-size=0",
+    "--performance-schema-error-size=0",
+    ...["waits", "stages", "statements", "transactions"].map((events) =>
+      `--performance-schema-events-${events}-history-long-size=0`
+    ),
     // CLONE refuses a recipient in which one of the next five differs.
     `--innodb-page-size=${offer.pageSize}`,
     `--innodb-data-file-path=${withoutDirectories(offer.dataFilePath)}`,
