@@ -172,20 +172,6 @@ export async function* inParts(input: Chunks, size: number): AsyncIterable<Bytes
   if (bytes > 0) yield Buffer.concat(pending);
 }
 
-/** Produces the next item while the caller uses this one. Ending early waits for that item. */
-export async function* readAhead<Item>(items: AsyncGenerator<Item>): AsyncGenerator<Item> {
-  try {
-    for (let next = await items.next(); !next.done;) {
-      const following = items.next();
-      following.catch(() => {});
-      yield next.value;
-      next = await following;
-    }
-  } finally {
-    await items.return(undefined);
-  }
-}
-
 /** Runs `work` on up to `width` items at a time, and yields the results in order. */
 export async function* mapAhead<Item, Result>(
   items: Iterable<Item> | AsyncIterable<Item>,

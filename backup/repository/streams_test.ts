@@ -10,7 +10,6 @@ import {
   decompress,
   inParts,
   mapAhead,
-  readAhead,
   reusedBlocks,
   throughPrograms,
 } from "./streams.ts";
@@ -112,35 +111,4 @@ Deno.test("changed zstd data is an error", async () => {
   const frame = await collect(compress(ReadableStream.from([random.subarray(0, 1_000)])));
   const changed = ReadableStream.from([frame.with(99, ~frame[99]!)]);
   await assert.rejects(collect(decompress(changed)), /checksum/);
-});
-
-Deno.test("reading ahead produces one item more, and ends its source", async () => {
-  const events: string[] = [];
-  async function* numbers() {
-    try {
-      for (let number = 1;; number++) {
-        events.push(`produce ${number}`);
-        yield await Promise.resolve(number);
-      }
-    } finally {
-      events.push("end");
-    }
-  }
-  for await (const number of readAhead(numbers())) {
-    await delay(0);
-    events.push(`use ${number}`);
-    if (number === 2) break;
-  }
-  assert.deepEqual(events, ["produce 1", "produce 2", "use 1", "produce 3", "use 2", "end"]);
-});
-
-Deno.test("reading ahead throws an error only after the items before it", async () => {
-  async function* failing() {
-    yield await Promise.resolve(1);
-    throw new Error("broken");
-  }
-  const items = readAhead(failing());
-  assert.equal((await items.next()).value, 1);
-  await delay(0);
-  await assert.rejects(items.next(), /broken/);
 });

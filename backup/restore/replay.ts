@@ -22,7 +22,6 @@ import { pause } from "../../lib/real_clock.ts";
 import { openPieces, piecesOf } from "../archive/pieces.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import type { Repository } from "../repository/repository.ts";
-import { readAhead } from "../repository/streams.ts";
 import { firstTransaction, type Plan, type ShownTransaction } from "./plan.ts";
 import { formatTime } from "./target.ts";
 import { lastErrors, ServerFailure, type TemporaryServer } from "../temporary/server.ts";
@@ -99,13 +98,20 @@ async function applyMissing(connection: Connection, options: ReplayOptions): Pro
   const batches = relayBatches(openPieces(repository, pieces, incoming), incoming);
   let bytesDone = 0;
   try {
-    for await (const batch of readAhead(batches)) {
+    for (let next = await batches.next(); !next.done;) {
+      const { value: batch } = next;
+      // The next batch is downloaded while this one is applied.
+      const following = batches.next();
+      following.catch(() => {});
       await applier.apply(batch, (share) => progress(bytesDone + share * batch.bytes));
       bytesDone += batch.bytes;
+      next = await following;
     }
   } catch (error) {
     if (error instanceof ApplierStopped) return false;
     throw error;
+  } finally {
+    await batches.return(undefined);
   }
   await realDirectories.removeTree(incoming);
   return true;

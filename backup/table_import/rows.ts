@@ -8,7 +8,6 @@ import { text } from "../../mysql/sql/rows.ts";
 import { describeRange, type KeyRange, wholeTable } from "../../mysql/verify/checksum_sql.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { readAhead } from "../repository/streams.ts";
 import type { DefinedColumn } from "./definition.ts";
 import { jsonExpression, selectJson, splitJson, typesChecksum } from "./json.ts";
 import { type ImportOptions, type PlannedTable, temporaryName } from "./plan.ts";
@@ -37,37 +36,20 @@ export async function importRows(options: ImportOptions, planned: PlannedTable):
   }
 }
 
-interface Reading extends Pick<ImportOptions, "source" | "primary" | "jsonAsText"> {
-  /** Selects these values from some of the rows. By default all rows are read. */
-  readonly read?: (values: string) => Promise<AsyncIterable<readonly (Buffer | null)[]>>;
-}
-
-interface Batch {
-  readonly rows: string[];
-  /** The large values of its last row, by the variables that stand for them. */
-  readonly variables: Map<string, Buffer>;
-}
-
 /**
- * Yields the rows of the source's table as lists for INSERT, and reads the next batch meanwhile. Large
- * values are in variables of the primary's session, which are replaced when the caller asks for that batch.
+ * Yields the rows of the source's table as lists for INSERT. Large values are in variables of the
+ * primary's session, which the next batch replaces.
  */
 export async function* readLiterals(
-  reading: Reading,
+  { source, primary, jsonAsText, read }:
+    & Pick<ImportOptions, "source" | "primary" | "jsonAsText">
+    & {
+      /** Selects these values from some of the rows. By default all rows are read. */
+      readonly read?: (values: string) => Promise<AsyncIterable<readonly (Buffer | null)[]>>;
+    },
   table: TableName,
   stored: readonly Pick<DefinedColumn, "name" | "type">[],
 ): AsyncGenerator<readonly string[]> {
-  for await (const { rows, variables } of readAhead(readBatches(reading, table, stored))) {
-    for (const [name, value] of variables) await sendInParts(reading.primary, table, name, value);
-    yield rows;
-  }
-}
-
-async function* readBatches(
-  { source, jsonAsText, read }: Reading,
-  table: TableName,
-  stored: readonly Pick<DefinedColumn, "name" | "type">[],
-): AsyncGenerator<Batch> {
   const readsTypes = !jsonAsText && has(source.version, "the function JSON_TABLE");
   const columns = stored.map(({ name, type }) => ({
     ...importedValue(name, type),
@@ -77,33 +59,34 @@ async function* readBatches(
   const values = columns.map(({ select }) => select).join() || "1";
   const rows = await read?.(values) ??
     source.connection.streamBytes(`SELECT ${values} FROM ${quoteTable(table)}`);
-  let batch: Batch = { rows: [], variables: new Map() };
+  const batch: string[] = [];
   let bytes = 0;
   for await (const row of rows) {
+    const values: string[] = [];
     let rowBytes = 0;
-    const values = columns.map(({ literal, isJson }, index) => {
+    for (const [index, { literal, isJson }] of columns.entries()) {
       const value = row[index] ?? null;
-      if (value === null) return "NULL";
+      if (value === null) {
+        values.push("NULL");
+        continue;
+      }
       const { text, types } = isJson && readsTypes
         ? splitJson(value)
         : { text: value, types: null };
       rowBytes += text.length;
-      const isLarge = rowBytes > batchBytes && text.length >= 100;
-      const sql = isLarge ? `@value${index}` : literal(text);
-      if (isLarge) batch.variables.set(sql, text);
-      if (!isJson) return sql;
-      const expression = jsonExpression(sql, text, types);
-      bytes += subqueryBytes * (expression.split("(SELECT ").length - 1);
-      return expression;
-    });
-    batch.rows.push(`(${values.join()})`);
-    bytes += Math.max(rowBytes, batch.rows.at(-1)!.length);
-    if (bytes <= batchBytes && batch.rows.length < batchRows) continue;
-    yield batch;
-    batch = { rows: [], variables: new Map() };
+      const sql = rowBytes <= batchBytes || text.length < 100
+        ? literal(text)
+        : await sendInParts(primary, table, `@value${index}`, text);
+      values.push(isJson ? jsonExpression(sql, text, types) : sql);
+      if (isJson) bytes += subqueryBytes * (values.at(-1)!.split("(SELECT ").length - 1);
+    }
+    batch.push(`(${values.join()})`);
+    bytes += Math.max(rowBytes, batch.at(-1)!.length);
+    if (bytes <= batchBytes && batch.length < batchRows) continue;
     bytes = 0;
+    yield batch.splice(0);
   }
-  if (batch.rows.length > 0) yield batch;
+  if (batch.length > 0) yield batch;
 }
 
 /**
@@ -165,14 +148,14 @@ async function sendInParts(
   table: TableName,
   variable: string,
   value: Buffer,
-): Promise<void> {
+): Promise<string> {
   for (let start = 0; start < value.length; start += 2 * batchBytes) {
     const part = hexLiteral(value.subarray(start, start + 2 * batchBytes));
     const joined = start === 0 ? part : `CONCAT(${variable}, ${part})`;
     await primary.scan(table, `SET ${variable} = ${joined}`);
   }
   const [row = {}] = await primary.query(`SELECT LENGTH(${variable}) AS bytes`);
-  if (Number(row.bytes) === value.length) return;
+  if (Number(row.bytes) === value.length) return variable;
   throw new Error(`A value has ${value.length} bytes: raise max_allowed_packet`);
 }
 

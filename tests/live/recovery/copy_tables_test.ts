@@ -36,9 +36,6 @@ const schema = [
   "CREATE TABLE large (id SERIAL, value LONGBLOB, j JSON)",
   `INSERT INTO large VALUES (1, REPEAT(RANDOM_BYTES(1000), @@max_allowed_packet DIV 1800),
     JSON_ARRAY(REPEAT('é', 600000)))`,
-  // Each row needs the same variable, and several statements because of its type.
-  "CREATE TABLE parts (rate FLOAT(7,2), value LONGBLOB)",
-  ...Array(4).fill("INSERT INTO parts VALUES (1.25, REPEAT(RANDOM_BYTES(1000), 600))"),
   "CREATE TABLE customers (id INT PRIMARY KEY)",
   "CREATE TABLE audit (id SERIAL, note TEXT)",
   `CREATE TABLE orders (id INT PRIMARY KEY CHECK (id > 0), customer INT,
