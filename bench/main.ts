@@ -7,6 +7,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   "archive-requests": ["archive_requests.ts", "Objects and S3 requests of a long archive"],
   catalog: ["catalog.ts", "backup list and the plan of a restore on large repositories"],
   commands: ["commands/main.ts", "Every command and API route, on a small and a large cluster"],
+  copies: ["copies.ts", "A rebuild and restore --copy beside their manual methods"],
   crashes: ["crashes.ts", "Downtime of repeated crashes of the primary"],
   disturbances: ["disturbances/main.ts", "Short outages beside Group Replication; needs root"],
   idle: ["idle.ts", "CPU and memory of agents, and their cost to writes; needs root and sysbench"],
