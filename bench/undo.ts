@@ -17,12 +17,21 @@
  * This logs as much as an hour at 1 MB/s, in transactions of about 1 kB with a mistaken loop among them,
  * and measures the summary of `xenon backup find`. TMPDIR needs room for that log.
  *
+ *   make bench-undo BENCH='--case find --megabytes 30,300'
+ *   make bench-undo BENCH='--case update --rows 100000 --members 3'
+ *
+ * These alternate a command with its yardstick, on a narrow table and on one with many column types.
+ * The first compares `backup find` with `mysqlbinlog -v | grep`, on logs of small and of large
+ * transactions. The second compares the undo of one row with `xenon status`, and that of an UPDATE of
+ * a quarter of each of --tables with the UPDATE.
+ *
  * The data is the cached `wideGigabytes` of bench-jobs, and each member needs space for a copy. There
  * is no repository, which would start a backup, so the undo reads the primary's binary log.
  */
+import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { type ClusterNode, incompleteOutputOf } from "../sandbox/cluster_node.ts";
-import { succeeded } from "../lib/process.ts";
+import { describeResult, run, succeeded } from "../lib/process.ts";
 import { median } from "../sandbox/ledger.ts";
 import { assertSafe, catchUp } from "../sandbox/safety.ts";
 import { stopwatch } from "../lib/real_clock.ts";
@@ -40,8 +49,37 @@ interface Mistake {
   readonly checksum: string;
 }
 
+interface Sample {
+  readonly columns: string;
+  /** The values of row `n`. */
+  readonly values: string;
+  /** The assignments of the application, and of a mistake. */
+  readonly usual: string;
+  readonly wrong: string;
+}
+
+const samples: Readonly<Record<string, Sample>> = {
+  narrow: {
+    columns: `id INT PRIMARY KEY, name VARCHAR(50), email VARCHAR(100), balance DECIMAL(12,2),
+      changed TIMESTAMP(6) DEFAULT NOW(6) ON UPDATE NOW(6)`,
+    values: "n, CONCAT('Customer ', n), CONCAT(UUID(), '@example.com'), n / 100, NOW(6)",
+    usual: "balance = balance + 1",
+    wrong: "email = 'nobody@example.com'",
+  },
+  mixed: {
+    columns: `id BIGINT UNSIGNED PRIMARY KEY, token BINARY(16), owner INT, weight DOUBLE,
+      state ENUM('new', 'paid', 'sent'), flags BIT(10), due DATETIME(3), code CHAR(8) CHARSET latin1,
+      details JSON, note TEXT, KEY (owner)`,
+    values: `n, UNHEX(REPLACE(UUID(), '-', '')), CRC32(n) % 5000, SQRT(n), 1 + n % 3, n % 1024,
+      NOW(3) - INTERVAL n MINUTE, HEX(CRC32(n)), JSON_OBJECT('n', n, 'tags', JSON_ARRAY('a', n % 7)),
+      IF(n % 5, REPEAT('Größe ', n % 40), NULL)`,
+    usual: "weight = weight + 1, state = 1 + (state + id) % 3",
+    wrong: "owner = owner + 1, due = NULL, note = 'none'",
+  },
+};
+
 const limits = { deadlineMs: 3_600_000 };
-const sampleMs = 500;
+const sampleMs = 250;
 const spreadRows = 1_000;
 const { values } = parseArgs({
   args: Deno.args,
@@ -51,6 +89,7 @@ const { values } = parseArgs({
     megabytes: { type: "string", default: "3600" },
     gigabytes: { type: "string", default: "1,10" },
     rows: { type: "string", default: "100000,1000000" },
+    tables: { type: "string", default: "narrow,mixed" },
     runs: { type: "string", default: "3" },
     members: { type: "string", default: "1" },
   },
@@ -58,6 +97,7 @@ const { values } = parseArgs({
 const sizes = values.gigabytes.split(",").map(Number);
 if (!sizes.every((size) => size >= 0.01)) throw new RangeError("--gigabytes must be at least 0.01");
 const rowCounts = values.rows.split(",").map((text) => positiveInteger("--rows", text));
+const logSizes = values.megabytes.split(",").map((text) => positiveInteger("--megabytes", text));
 const runs = positiveInteger("--runs", values.runs);
 const members = positiveInteger("--members", values.members);
 
@@ -70,9 +110,11 @@ const columns = ["Rows", "Mistake, s", "Undo, s", "Ratio", "Command, MB", "Tempo
 
 if (values.case === "sizes") await measureSizes();
 else if (values.case === "summary") await measureSummary();
+else if (values.case === "find") await measureFind();
+else if (values.case === "update") await measureUpdate();
 else if (values.case === "ratio" || values.case === "memory") {
   await measureScript(values.case === "ratio");
-} else throw new RangeError("--case must be sizes, ratio, memory or summary");
+} else throw new RangeError("--case must be sizes, ratio, memory, summary, find or update");
 print(await conditions(await findMysqld(), Deno.args.join(" ")));
 
 async function measureSizes(): Promise<void> {
@@ -105,7 +147,7 @@ async function measureScript(compares: boolean): Promise<void> {
     `CREATE PROCEDURE production.script() BEGIN
       DECLARE n INT DEFAULT 0;
       WHILE n < ${transactions} DO
-        UPDATE customers SET email = 'nobody@example.com' WHERE id = n;
+        UPDATE narrow SET ${samples.narrow!.wrong} WHERE id = n;
         SET n = n + 1;
       END WHILE;
     END`,
@@ -125,7 +167,7 @@ async function measureScript(compares: boolean): Promise<void> {
 }
 
 async function measureSummary(): Promise<void> {
-  const bytes = positiveInteger("--megabytes", values.megabytes) * 1e6;
+  const bytes = logSizes[0]! * 1e6;
   await using cluster = await startCluster({ size: 1, serverLines });
   const primary = await cluster.waitForPrimary();
   await primary.sql(
@@ -143,10 +185,8 @@ async function measureSummary(): Promise<void> {
       END WHILE;
     END`,
   );
-  const loggedBytes = async () =>
-    (await primary.sql("SHOW BINARY LOGS")).reduce((sum, row) => sum + Number(row.File_size), 0);
   const workUntil = async (logged: number) => {
-    while (await loggedBytes() < logged) await query(primary, "CALL production.work(FALSE)");
+    while (await loggedBytes(primary) < logged) await query(primary, "CALL production.work(FALSE)");
   };
   await workUntil(bytes / 2);
   await query(primary, "CALL production.work(TRUE)");
@@ -157,9 +197,116 @@ async function measureSummary(): Promise<void> {
   if (first.shape !== "production.orders:update:price" || first.rows !== 1_000) {
     throw new Error(`The summary does not begin with the mistake: ${JSON.stringify(first)}`);
   }
-  const logged = [await loggedBytes() / 1e6, Number(count(parse(await primary.executed())))];
+  const logged = [await loggedBytes(primary) / 1e6, Number(count(parse(await primary.executed())))];
   const cells = [...logged, ms / 1_000, commandMb].map((value) => value.toFixed(0));
   print(table(["Binary log, MB", "Transactions", "Summary, s", "Command, MB"], [cells]));
+}
+
+async function measureFind(): Promise<void> {
+  await using cluster = await startCluster({ size: members, serverLines });
+  const primary = await cluster.waitForPrimary();
+  await primary.sql("SET GLOBAL sync_binlog = 0, GLOBAL innodb_flush_log_at_trx_commit = 0");
+  const tableRows = 20_000;
+  for (const name of Object.keys(samples)) await createSample(primary, name, tableRows);
+  const updates = Object.entries(samples).map(([name, { usual }]) =>
+    `UPDATE ${name} SET ${usual} WHERE id BETWEEN n AND n + size - 1;`
+  );
+  await primary.sql(`CREATE PROCEDURE production.work(size INT, total INT) BEGIN
+    DECLARE n INT DEFAULT 0;
+    WHILE n < total DO ${updates.join(" ")} SET n = n + size; END WHILE;
+  END`);
+  const pipeline = `"$0" --no-defaults -v "$@" | grep -c '^### UPDATE .production...mixed.'`;
+  const mysqlbinlog = `${dirname(await findMysqld())}/mysqlbinlog`;
+  const times = ["mysqlbinlog, s", "Find, s", "Ratio", "Command, MB"];
+  print(table(["Binary log, MB", "Rows in a transaction", ...times], []));
+  for (const size of [1, 5_000]) {
+    // The summary reads an hour before its period too, so the earlier logs must go.
+    await catchUpAll(primary, cluster.nodes);
+    for (const node of cluster.nodes) await purgeLogs(node);
+    for (const megabytes of logSizes) {
+      while (await loggedBytes(primary) < megabytes * 1e6) {
+        await query(primary, `CALL production.work(${size}, ${Math.max(size, 1_000)})`);
+      }
+      await catchUpAll(primary, cluster.nodes);
+      const directory = dirname(String(await query(primary, "SELECT @@log_bin_basename")));
+      const files = (await primary.sql("SHOW BINARY LOGS")).map((row) => String(row.Log_name));
+      const results = [];
+      for (let turn = 0; turn < runs; turn++) {
+        const manual = await run(["sh", "-c", pipeline, mysqlbinlog, ...files], {
+          ...limits,
+          directory,
+        });
+        if (!succeeded(manual)) throw new Error(describeResult(manual));
+        const words = ["backup", "find", "--table", "production.mixed", "-o", "json"];
+        const found = await runMeasured(primary, words);
+        if (!JSON.parse(found.printed).summary?.shapes.length) throw new Error("No summary");
+        results.push({ ...found, besideMs: manual.durationMs });
+      }
+      printRatio([Math.round(await loggedBytes(primary) / 1e6), size], results);
+    }
+  }
+}
+
+async function purgeLogs(node: ClusterNode): Promise<void> {
+  await node.sql("FLUSH LOCAL BINARY LOGS");
+  const newest = (await node.sql("SHOW BINARY LOGS")).at(-1)!.Log_name;
+  await node.sql(`PURGE BINARY LOGS TO '${newest}'`);
+}
+
+async function measureUpdate(): Promise<void> {
+  await using cluster = await startCluster({ size: members, serverLines });
+  const primary = await cluster.waitForPrimary();
+  const undo = async (name: string, rows: number) => {
+    const result = await measure(primary, cluster.nodes, await sampleMistake(primary, name, rows));
+    return { ...result, ms: result.undoMs, besideMs: result.mistakeMs };
+  };
+  const prepare = async (name: string, rows: number) => {
+    await createSample(primary, name, rows);
+    await catchUpAll(primary, cluster.nodes);
+    for (const node of cluster.nodes) await purgeLogs(node);
+  };
+  print(table(["Undo", "Beside", "That, s", "Undo, s", "Ratio", "Command, MB"], []));
+  await prepare("mixed", 1_000);
+  const ofOne = [];
+  for (let turn = 0; turn <= runs; turn++) {
+    const besideMs = (await runMeasured(primary, ["status"])).ms;
+    ofOne.push({ ...await undo("mixed", 1), besideMs });
+  }
+  printRatio(["1 row, the first on its host", "status"], ofOne.slice(0, 1));
+  printRatio(["1 row", "status"], ofOne.slice(1));
+  for (const name of values.tables.split(",")) {
+    for (const rows of rowCounts) {
+      await prepare(name, 4 * rows);
+      const results = [];
+      for (let turn = 0; turn < runs; turn++) {
+        results.push(await undo(name, rows));
+        await catchUpAll(primary, cluster.nodes);
+        for (const node of cluster.nodes) await purgeLogs(node);
+      }
+      printRatio([`${rows} ${name} rows`, "UPDATE"], results);
+    }
+  }
+}
+
+function printRatio(
+  labels: readonly (string | number)[],
+  results: readonly Readonly<Record<"ms" | "besideMs" | "commandMb", number>>[],
+): void {
+  const cells = [
+    median(results.map(({ besideMs }) => besideMs / 1_000)),
+    median(results.map(({ ms }) => ms / 1_000)),
+    median(results.map(({ ms, besideMs }) => ms / besideMs)),
+  ].map((value) => value.toFixed(2));
+  const commandMb = Math.max(...results.map(({ commandMb }) => commandMb)).toFixed(0);
+  print(`| ${[...labels, ...cells, commandMb].join(" | ")} |`);
+}
+
+async function loggedBytes(node: ClusterNode): Promise<number> {
+  return (await node.sql("SHOW BINARY LOGS")).reduce((sum, row) => sum + Number(row.File_size), 0);
+}
+
+async function catchUpAll(primary: ClusterNode, nodes: readonly ClusterNode[]): Promise<void> {
+  await catchUp(primary.sandbox, nodes.map(({ sandbox }) => sandbox), limits.deadlineMs / 1_000);
 }
 
 /** Returns the first value of the result. */
@@ -181,26 +328,37 @@ async function spreadMistake(primary: ClusterNode, run: number): Promise<Mistake
   };
 }
 
-async function wholeTableMistake(primary: ClusterNode, rows: number): Promise<Mistake> {
-  const name = "production.customers";
+async function createSample(primary: ClusterNode, name: string, rows: number): Promise<void> {
+  const { columns, values } = samples[name]!;
   await primary.sql(
-    `DROP TABLE IF EXISTS ${name}`,
-    `CREATE TABLE ${name} (id INT PRIMARY KEY, name VARCHAR(50), email VARCHAR(100),
-      balance DECIMAL(12,2), changed TIMESTAMP(6) DEFAULT NOW(6) ON UPDATE NOW(6))`,
+    "CREATE DATABASE IF NOT EXISTS production",
+    `DROP TABLE IF EXISTS production.${name}`,
+    `CREATE TABLE production.${name} (${columns})`,
   );
   for (let first = 0; first < rows; first += 10 ** 5) {
     await query(
       primary,
-      `INSERT INTO ${name} (id, name, email, balance)
-      SELECT ${first} + n, CONCAT('Customer ', n), CONCAT(UUID(), '@example.com'), n / 100
-      FROM ${sequence(5)} WHERE ${first} + n < ${rows} ORDER BY n`,
+      `INSERT INTO production.${name} SELECT ${values}
+      FROM (SELECT ${first} + n AS n FROM ${sequence(5)}) AS numbers WHERE n < ${rows} ORDER BY n`,
     );
   }
+}
+
+/** It updates the first `rows`. */
+async function sampleMistake(primary: ClusterNode, name: string, rows: number): Promise<Mistake> {
+  const table = `production.${name}`;
+  const names = (await primary.sql(`SHOW COLUMNS FROM ${table}`)).map(({ Field }) => Field);
+  const values = names.map((name) => `CRC32(${name})`);
   return {
     transactions: 1,
-    update: `UPDATE ${name} SET email = 'nobody@example.com'`,
-    checksum: `SELECT SUM(CRC32(CONCAT_WS(',', id, name, email, balance, changed))) FROM ${name}`,
+    update: `UPDATE ${table} SET ${samples[name]!.wrong} WHERE id < ${rows}`,
+    checksum: `SELECT SUM(CRC32(CONCAT_WS(',', ${values}))) FROM ${table} WHERE id < ${rows}`,
   };
+}
+
+async function wholeTableMistake(primary: ClusterNode, rows: number): Promise<Mistake> {
+  await createSample(primary, "narrow", rows);
+  return await sampleMistake(primary, "narrow", rows);
 }
 
 async function measure(primary: ClusterNode, nodes: readonly ClusterNode[], mistake: Mistake) {
@@ -213,7 +371,7 @@ async function measure(primary: ClusterNode, nodes: readonly ClusterNode[], mist
   if (count(committed) !== BigInt(mistake.transactions)) {
     throw new Error("Another transaction committed with the mistake");
   }
-  await catchUp(primary.sandbox, nodes.map(({ sandbox }) => sandbox), limits.deadlineMs / 1_000);
+  await catchUpAll(primary, nodes);
   const { ms, commandMb, serverMb } = await runMeasured(primary, [
     "undo",
     formatLine(committed),
