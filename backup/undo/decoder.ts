@@ -4,12 +4,19 @@ import { columnType } from "../../mysql/binary_log/row_events.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { versionOf } from "../../mysql/server/server.ts";
+import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import { ScratchTemplate } from "../physical/clone/scratch_server.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { runDdlBytes } from "../table_import/session.ts";
 import { isolateServer } from "../temporary/isolation.ts";
-import { emptyServerMs, initializeServer, TemporaryServer } from "../temporary/server.ts";
+import {
+  emptyServerMs,
+  initializeServer,
+  killServerIn,
+  TemporaryServer,
+} from "../temporary/server.ts";
 import type { ChangedTable } from "./changes.ts";
 import { imageSchema } from "./images.ts";
 import { UndoRefusal } from "./refusal.ts";
@@ -57,12 +64,36 @@ export class StatementFiles {
   }
 }
 
+export interface DecoderOptions {
+  readonly host: RestoreHost;
+  readonly signal: AbortSignal;
+  /** Where the files of an empty server are kept for the next undo. They never hold a row. */
+  readonly templateDirectory?: string | undefined;
+}
+
+/** Starts in the background, while the binary log is read. Disposing of it ends the start too. */
+export function startDecoder(options: DecoderOptions, work: WorkDirectory) {
+  const unneeded = new AbortController();
+  const signal = AbortSignal.any([options.signal, unneeded.signal]);
+  const ready = startServer({ ...options, signal }, work);
+  const settled = ready.catch(() => null);
+  return {
+    ready,
+    async [Symbol.asyncDispose]() {
+      unneeded.abort();
+      // An initialization would take seconds to end by itself.
+      await killServerIn(work.path);
+      await (await settled)?.[Symbol.asyncDispose]();
+    },
+  };
+}
+
 /** Its root account has no password, and only the directory's owner can reach its socket. */
-export async function startDecoder(
-  { host, signal }: { readonly host: RestoreHost; readonly signal: AbortSignal },
+async function startServer(
+  { host, signal, templateDirectory }: DecoderOptions,
   { path, owner }: WorkDirectory,
-  widens = false,
 ): Promise<TemporaryServer> {
+  checkSpaceForCopy(path, 0);
   // For mysqld, a colon in --tmpdir separates directories.
   if (path.includes(":")) throw new Error(`MySQL cannot use ${path}: give a --dir without a colon`);
   const place = { workDirectory: path, owner };
@@ -78,25 +109,22 @@ export async function startDecoder(
     "--max-allowed-packet=1G",
     "--temptable-max-ram=64M",
     "--join-buffer-size=32M",
-    ...(widens ? ["slave", "replica"] : []).map((name) =>
-      `--loose-${name}-type-conversions=ALL_NON_LOSSY`
-    ),
   ];
   const server = {
     ...place,
     mysqld: host.mysqld,
     dataDirectory: `${path}/data`,
     memoryBytes: 64 * 2 ** 20,
+    options,
     signal,
   };
-  await initializeServer({ ...server, options });
-  return await TemporaryServer.start({
-    ...server,
-    options,
-    version: await versionOf(host.mysqld),
-    account: { user: "root", password: "" },
-    deadlineMs: emptyServerMs,
-  });
+  const version = await versionOf(host.mysqld);
+  const account = { user: "root", password: "" };
+  const start = () =>
+    TemporaryServer.start({ ...server, version, account, deadlineMs: emptyServerMs });
+  if (templateDirectory === undefined) return await initializeServer(server).then(start);
+  const template = new ScratchTemplate({ parent: templateDirectory, version: version.text, owner });
+  return await template.start(server, start);
 }
 
 /** MyISAM numbers the images without gaps. With `widens`, a column may have got a larger type. */
@@ -107,6 +135,10 @@ export async function decodeImages(
   { progress, widens }: { readonly progress: (line: string) => void; readonly widens: boolean },
 ): Promise<void> {
   await decoder.query(`CREATE DATABASE IF NOT EXISTS ${imageSchema}`);
+  if (widens) {
+    const { replicaTypeConversions } = dialectOf(decoder.version).variables;
+    await decoder.query(`SET GLOBAL ${replicaTypeConversions} = 'ALL_NON_LOSSY'`);
+  }
   const { images, columns, layout } = table;
   // MySQL would convert an unsigned number as a signed one.
   const definitions = columns.map(({ definition }, at) => {

@@ -4,13 +4,13 @@ import { quoteTable } from "../../mysql/facts/engines.ts";
 import { TableReader } from "../../mysql/verify/table_reader.ts";
 import type { Members } from "../archive/member_logs.ts";
 import type { Repository } from "../repository/repository.ts";
-import type { RestoreHost } from "../restore/restore_checks.ts";
 import { dropLeftoverAccounts } from "../table_import/import_tables.ts";
 import { prepareSource } from "../table_import/session.ts";
+import type { TemporaryServer } from "../temporary/server.ts";
 import { cascadingAncestors, type Define } from "./cascades.ts";
 import type { ChangedTable } from "./changes.ts";
 import { checkLogged, checkVersion, lockPrimary, withStoredNames } from "./checks.ts";
-import { decodeImages, startDecoder, StatementFiles } from "./decoder.ts";
+import { decodeImages, type DecoderOptions, startDecoder, StatementFiles } from "./decoder.ts";
 import { History, timeProbesMax } from "./history.ts";
 import { writeImages } from "./images.ts";
 import type { NumberPages } from "./number_pages.ts";
@@ -24,9 +24,9 @@ import { isSameTable } from "./shapes.ts";
 import { openStorage } from "./storage.ts";
 import type { Warning } from "./surroundings.ts";
 import { type Definition, readTable } from "./tables.ts";
-import { checkSpaceForCopy, openWorkDirectory, type WorkDirectory } from "./work_files.ts";
+import { openWorkDirectory, type WorkDirectory } from "./work_files.ts";
 
-export interface UndoOptions {
+export interface UndoOptions extends DecoderOptions {
   readonly selection: Selection;
   /** Without one, the binary log of a member must still have the selection. */
   readonly repository: Repository | null;
@@ -34,10 +34,8 @@ export interface UndoOptions {
   readonly connect: () => Promise<Connection>;
   /** Is called only if the archive and the primary lack transactions. */
   readonly members?: Members;
-  readonly host: RestoreHost;
   /** For the temporary server. */
   readonly directory: string;
-  readonly signal: AbortSignal;
   /** The lines contain no row values. */
   readonly progress: (line: string) => void;
   /** Is called repeatedly while large temporary tables grow, and throws if their disk is nearly full. */
@@ -100,6 +98,7 @@ export class Preparation implements AsyncDisposable {
     const settings = await prepareSession(primary);
     const selection = await withStoredNames(primary, options.selection);
     const work = await openWorkDirectory(options.directory, options.host, this.#resources);
+    const decoder = this.#resources.use(startDecoder(options, work));
     const define = definitionsOn(primary, { settings, ignored: selection.ignored });
     const storage = openStorage(work.path, this.#resources);
     const parts = {
@@ -132,7 +131,7 @@ export class Preparation implements AsyncDisposable {
       for (const log of scan.selected) refuse(alterationRefusal(log));
       return bytes;
     };
-    const changes = await this.#decode(scan, work, storage.pages);
+    const changes = await this.#decode(scan, decoder.ready, work, storage.pages);
     this.#warnings = () => scan.surroundings.warnings(history.reading);
     return { ...changes, extent, primary, settings, readLaterWork };
   }
@@ -171,12 +170,16 @@ export class Preparation implements AsyncDisposable {
     return this.#scan;
   }
 
-  async #decode(scan: Scan, work: WorkDirectory, pages: NumberPages) {
+  async #decode(
+    scan: Scan,
+    starting: Promise<TemporaryServer>,
+    work: WorkDirectory,
+    pages: NumberPages,
+  ) {
     const { progress } = this.#options;
     const widens = this.refusals.values().some(({ reason }) => reason === "ddl");
-    checkSpaceForCopy(work.path, 0);
     progress("Starting a temporary server");
-    const server = this.#resources.use(await startDecoder(this.#options, work, widens));
+    const server = await starting;
     // Row events change the settings of the session that applies them.
     const applier = await TableReader.open(this.#adopt(await server.connect()));
     const logs = [...scan.selected].filter(({ layouts }) => layouts.size > 0);

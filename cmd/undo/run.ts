@@ -125,6 +125,7 @@ async function run(context: Undoing, config: Config): Promise<Output> {
     members: async () => (await (login ??= replicationLogin(context, config))).others,
     host,
     directory,
+    templateDirectory: flags.dir === undefined ? directory : undefined,
     signal,
     progress: (line) => screen.progress(line),
     checkPrimaryDisk: () => checkPrimaryDisk(context, cluster),

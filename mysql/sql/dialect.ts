@@ -109,6 +109,7 @@ export interface Dialect {
     readonly logReplicaUpdates: string;
     readonly skipReplicaStart: string | undefined;
     readonly replicaNetTimeout: string;
+    readonly replicaTypeConversions: string;
     readonly replicaExecMode: string;
   };
   /** Whether performance_schema lists replication filters, even without a channel. */
@@ -163,6 +164,7 @@ function buildDialect(
       skipReplicaStart: skipReplicaStart(version),
       replicaExecMode: newNames ? "replica_exec_mode" : "slave_exec_mode",
       replicaNetTimeout: newNames ? "replica_net_timeout" : "slave_net_timeout",
+      replicaTypeConversions: newNames ? "replica_type_conversions" : "slave_type_conversions",
     },
     hasFilterTables: has(version, "replication filter tables"),
   };

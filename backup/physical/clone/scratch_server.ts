@@ -35,7 +35,7 @@ const earlyLibrary = /^keyring_(encrypted_)?file\.so$/;
 
 /** The first start on a host initializes a data directory, which takes several seconds. */
 export async function startScratchServer(scratch: ScratchOptions): Promise<TemporaryServer> {
-  const { owner, offer, isolation, signal } = scratch;
+  const { owner, offer, isolation } = scratch;
   const version = await versionOf(scratch.mysqld);
   const template = new ScratchTemplate({
     parent: scratch.stateDirectory,
@@ -59,22 +59,9 @@ export async function startScratchServer(scratch: ScratchOptions): Promise<Tempo
       deadlineMs: emptyServerMs,
     });
   };
-  if (await template.take(dataDirectory)) {
-    try {
-      return await start();
-    } catch {
-      signal.throwIfAborted();
-      // Whatever the cause, initializing again takes only seconds.
-      await template.forget();
-    }
-  }
-  await realDirectories.removeTree(dataDirectory);
   // Without nosync, half of the time goes to syncs that queue behind the old server's shutdown writes.
   // The run that receives the clone uses the default method, because the clone must be durable.
-  await initializeServer(withOptions(["--innodb-flush-method=nosync"]));
-  await realDirectories.removeFile(`${dataDirectory}/auto.cnf`);
-  await template.keep(dataDirectory);
-  return await start();
+  return await template.start(withOptions(["--innodb-flush-method=nosync"]), start);
 }
 
 /** The server's own data is discarded, so durability is turned off. */
@@ -100,12 +87,13 @@ export function recipientOptions(offer: CloneOffer, donor: string): readonly str
 }
 
 interface TemplateOptions {
-  /** The agent's state directory. */
+  /** One process uses it at a time. */
   readonly parent: string;
   /** The version of this host's mysqld. */
   readonly version: string;
   readonly owner: Owner;
-  readonly offer: CloneOffer;
+  /** Absent for MySQL's default settings. */
+  readonly offer?: CloneOffer;
 }
 
 const copyMs = 60_000;
@@ -126,10 +114,33 @@ export class ScratchTemplate {
     this.#directory = `${options.parent}/scratch-template`;
   }
 
+  /** Runs `start` on a copy of the template, or else on a directory that `empty` initializes. */
+  async start(
+    empty: TemporaryServerOptions,
+    start: () => Promise<TemporaryServer>,
+  ): Promise<TemporaryServer> {
+    const { dataDirectory, signal } = empty;
+    if (await this.take(dataDirectory)) {
+      try {
+        return await start();
+      } catch {
+        signal?.throwIfAborted();
+        // Whatever the cause, initializing again takes only seconds.
+        await this.forget();
+      }
+    }
+    await realDirectories.removeTree(dataDirectory);
+    await initializeServer(empty);
+    await realDirectories.removeFile(`${dataDirectory}/auto.cnf`);
+    await this.keep(dataDirectory);
+    return await start();
+  }
+
   /** Copies the template to `data`; false if there is none for this version and these settings. */
   async take(data: string): Promise<boolean> {
     const own = `${this.#directory}/${await this.#name()}`;
-    if (await realDirectories.list(own) === null) return false;
+    // Another user may have made it.
+    if (await realDirectories.list(own).catch(() => null) === null) return false;
     return await copied(own, data);
   }
 
@@ -164,7 +175,7 @@ export class ScratchTemplate {
   /** A hash of everything that initialization depends on. */
   async #name(): Promise<string> {
     const { version, owner, offer } = this.#options;
-    const { pageSize, dataFilePath, characterSet, collation } = offer;
+    const { pageSize, dataFilePath, characterSet, collation } = offer ?? {};
     const facts = [version, owner.uid, pageSize, dataFilePath, characterSet, collation];
     const text = new TextEncoder().encode(JSON.stringify(facts));
     return new Uint8Array(await crypto.subtle.digest("SHA-256", text)).toHex();
