@@ -11,7 +11,7 @@ import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { recordsOf } from "../repository/segments.ts";
 import { mapAhead } from "../repository/streams.ts";
-import { gtidOf, holds, type LogFile } from "../../mysql/binary_log/log_file.ts";
+import { gtidOf, holds, type LogFile, type Transaction } from "../../mysql/binary_log/log_file.ts";
 import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
 import { openPieces, piecesIn, type ReadRecord, SegmentReader } from "./pieces.ts";
 import { indexedStatements } from "./statement_index.ts";
@@ -176,16 +176,17 @@ export function mayMatch(repository: Repository, record: ReadRecord, search: Sea
   });
 }
 
-/** Keeps one match more than the limit, which shows that there are earlier ones. */
+/** Goes backwards, until it has one match more than the limit, which shows that there are earlier ones. */
 export async function matchesIn(
   file: LogFile,
   { gtids, history }: Pick<Match, "history"> & { readonly gtids: GtidSet },
   search: Search,
 ): Promise<readonly Match[]> {
   const found: Match[] = [];
-  for (const transaction of file.transactions()) {
+  const isWanted = (one: Transaction) =>
+    one.at >= search.since && one.at <= search.until && holds(gtids, one);
+  for (const transaction of file.backwards(isWanted)) {
     const { at } = transaction;
-    if (at < search.since || at > search.until || !holds(gtids, transaction)) continue;
     const all = await statementsOf(file, transaction, (one) => matching([one], search) !== null);
     // Comparing names costs more than this.
     if (!hasEnoughRows(totalRows(all), search)) continue;
@@ -201,9 +202,9 @@ export async function matchesIn(
       ...all.some(({ text }) => /^SAVEPOINT .xenon_undo/.test(text)) && { isUndo: true },
       serverVersion: file.serverVersion,
     });
-    if (found.length > search.limit + 1) found.shift();
+    if (found.length > search.limit) break;
   }
-  return found;
+  return found.reverse();
 }
 
 function changesOf(

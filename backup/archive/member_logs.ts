@@ -3,13 +3,14 @@
  * commit time of each transaction, but not its session, and the old values of its own rows.
  */
 import { messageOf } from "../../lib/text.ts";
-import { dataViewOf, eventType, magic } from "../../mysql/binary_log/events.ts";
+import { eventType, magic } from "../../mysql/binary_log/events.ts";
 import {
   GtidCollector,
   holds,
   type LogFile,
   type Transaction,
 } from "../../mysql/binary_log/log_file.ts";
+import { integerAt } from "../../mysql/binary_log/row_events.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import {
   contains,
@@ -115,6 +116,6 @@ export async function* readMemberLog(
 
 /** Whether a replica has logged it. Its thread ID is then that of an applier, or of earlier DDL. */
 export function isReplicated(file: LogFile, { start, end }: Transaction): boolean {
-  const own = dataViewOf(file.header).getUint32(magic.length + serverIdOffset, true);
+  const own = integerAt(file.header, magic.length + serverIdOffset, 4);
   return file.serverId({ type: eventType.gtid, start, end }) !== own;
 }

@@ -37,6 +37,7 @@ const silenceMs = 60_000;
 const weekMs = 7 * 86_400_000;
 const heartbeat = 27;
 const partBytes = 2 ** 19;
+const bufferBytesMax = 4 * partBytes;
 const freeBytesMin = 2 ** 27;
 const headerOffset = { type: 4, nextPosition: 13 };
 
@@ -197,8 +198,8 @@ export class ServerLog implements Disposable {
 class Part implements Disposable {
   bytes = 0;
   readonly #directory: string;
-  readonly #events: Uint8Array[] = [];
-  #writtenBytes = 0;
+  #buffer = new Uint8Array();
+  #bufferedBytes = 0;
   #file: Deno.FsFile | null = null;
 
   constructor(directory = tmpdir()) {
@@ -210,22 +211,33 @@ class Part implements Disposable {
   }
 
   add(event: Uint8Array): void {
-    this.#events.push(event);
     this.bytes += event.length;
-    if (this.bytes - this.#writtenBytes >= 4 * partBytes) this.#write();
+    const bytes = this.#bufferedBytes + event.length;
+    if (bytes > bufferBytesMax) return this.#write(event);
+    if (bytes > this.#buffer.length) {
+      const larger = new Uint8Array(Math.min(4 * bytes, bufferBytesMax));
+      larger.set(this.#buffered);
+      this.#buffer = larger;
+    }
+    this.#buffer.set(event, this.#bufferedBytes);
+    this.#bufferedBytes = bytes;
   }
 
   *take(): Generator<LogFile> {
     if (this.bytes === 0) return;
-    if (this.#file !== null) this.#write();
-    const source = this.#file ?? new Uint8Array(Buffer.concat(this.#events.splice(0)));
+    if (this.#file !== null) this.#write(new Uint8Array());
+    const source = this.#file ?? this.#buffered.slice();
     this.#file = null;
-    this.bytes = this.#writtenBytes = 0;
+    this.bytes = this.#bufferedBytes = 0;
     using file = new LogFile("the server's binary log", source);
     yield file;
   }
 
-  #write(): void {
+  get #buffered(): Uint8Array {
+    return this.#buffer.subarray(0, this.#bufferedBytes);
+  }
+
+  #write(last: Uint8Array): void {
     const { bavail, bsize } = statfsSync(this.#directory);
     if (bavail * bsize < freeBytesMin) {
       throw new Error(`${this.#directory} has too little free space for a large transaction`);
@@ -235,7 +247,7 @@ class Part implements Disposable {
       this.#file = Deno.openSync(path, { read: true, write: true });
       Deno.removeSync(path);
     }
-    writeAllSync(this.#file, Buffer.concat(this.#events.splice(0)));
-    this.#writtenBytes = this.bytes;
+    for (const bytes of [this.#buffered, last]) writeAllSync(this.#file, bytes);
+    this.#bufferedBytes = 0;
   }
 }

@@ -1,4 +1,5 @@
 /** What the text of a logged statement shows. Pure. */
+import { cacheLast } from "../../lib/cache_last.ts";
 import { divisionsOf, lowerCase, parseDottedName, unquote } from "../../mysql/sql/names.ts";
 import { type Quoting, quotings, tokensOf } from "../../mysql/sql/tokens.ts";
 
@@ -96,15 +97,20 @@ export function namesTable(reading: Reading, database: string, table: WantedTabl
   return reading.terms.some((term) => isTableTerm(term, database, table));
 }
 
-/** `name` is TABLE, SCHEMA.TABLE or SCHEMA.*. Without backticks, any dot may also belong to a name. */
-export function touchesTable(statement: Statement, name: string): boolean {
-  const { text, table, database, isUndecodable } = statement;
-  if (isUndecodable) return true;
+const tablesNamed = cacheLast((name: string): readonly WantedTable[] => {
   const parts = parseDottedName(name);
   const tables: WantedTable[] = [...divisionsOf(parts.length > 0 ? parts : name.split("."))];
   if (parts.length === 1 || !name.includes("`")) {
     tables.push({ schema: null, name: parts.join(".") || name });
   }
+  return tables;
+});
+
+/** `name` is TABLE, SCHEMA.TABLE or SCHEMA.*. Without backticks, any dot may also belong to a name. */
+export function touchesTable(statement: Statement, name: string): boolean {
+  const { text, table, database, isUndecodable } = statement;
+  if (isUndecodable) return true;
+  const tables = tablesNamed(name);
   if (table !== null) return tables.some((one) => isTableTerm([table], database, one));
   return parseStatement(text).some((sql) => tables.some((one) => namesTable(sql, database, one)));
 }

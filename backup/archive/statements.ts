@@ -1,13 +1,14 @@
 /** Extracts the statements, changed tables and row counts of a transaction, for searching and for showing it. */
 import {
   eventType,
+  isBegin,
   type QueryEvent,
   readQuery,
   withoutPasswords,
 } from "../../mysql/binary_log/events.ts";
 import type { LogFile, Transaction } from "../../mysql/binary_log/log_file.ts";
 import {
-  readTableMap,
+  knownMapOf,
   RowCounter,
   type RowVerb,
   rowVerbOf,
@@ -83,7 +84,9 @@ class Collector {
     const verb = rowVerbOf(type);
     if (verb !== undefined) return this.#addRows(verb, part);
     if (type === eventType.tableMap) {
-      this.#tables.set(tableIdOf(bytes), readTableMap(bytes));
+      this.#tables.set(tableIdOf(bytes), knownMapOf(bytes));
+    } else if (type === eventType.query && isBegin(bytes)) {
+      this.#begun = true;
     } else if (type === eventType.rowsQuery) {
       const text = utf8.decode(bytes.subarray(1));
       this.#keepSql({ text, database: "", rows: 0, reversible: true });
@@ -103,7 +106,7 @@ class Collector {
     if (next !== null) return next;
     const { database, table } = this.#table;
     const text = rowsText(verb, database, table);
-    const key = [verb, database, table].join("\0");
+    const key = `${verb}\0${database}\0${table}`;
     const earlier = this.#found.get(key) ?? { rows: 0, reversible: true };
     const rows = addRows(earlier.rows, this.#counter?.rows ?? null);
     const reversible = earlier.reversible && this.#counter?.hasFullImages === true;
@@ -114,8 +117,8 @@ class Collector {
   #addQuery(query: QueryEvent): void {
     const { text, database } = query;
     const isUndecodable = query.isUndecodable && !controlStatement.test(text);
-    this.#begun ||= text === "BEGIN" || text.startsWith("XA START");
-    if (text === "BEGIN" || text === "COMMIT") return;
+    this.#begun ||= text.startsWith("XA START");
+    if (text === "COMMIT") return;
     this.#keepSql({
       // No hash may reach the index. Other statements stay searchable in full.
       text: accountStatement.test(text) ? withoutPasswords(text) : text,

@@ -1,7 +1,13 @@
 /** Reads the events of a transaction in bounded memory, also if it is compressed. */
 import { Buffer } from "node:buffer";
 import { zstdDecompressSync } from "node:zlib";
-import { dataViewOf, eventType, headerBytes, readHeader } from "../../mysql/binary_log/events.ts";
+import {
+  dataViewOf,
+  eventType,
+  headerBytes,
+  isGtidEvent,
+  readHeader,
+} from "../../mysql/binary_log/events.ts";
 import { bodyBytesMax, type LogFile, type Transaction } from "../../mysql/binary_log/log_file.ts";
 import { decompress } from "../repository/streams.ts";
 
@@ -22,14 +28,16 @@ export type EventVisitor = (part: EventPart) => number | null;
 const smallPayloadBytes = 2 ** 20;
 const checksumBytes = 4;
 
+/** It may leave out the events that only begin and commit the transaction. */
 export async function visitEvents(
   file: LogFile,
   { start, end }: Transaction,
   visit: EventVisitor,
 ): Promise<void> {
   const trailer = file.hasChecksums ? checksumBytes : 0;
-  for (const event of file.events(start, end)) {
+  for (let event = file.eventAt(start, end); event; event = file.eventAt(event.end, end)) {
     const { type } = event;
+    if (isGtidEvent(type) || type === eventType.xid) continue;
     const bodyBytes = event.end - event.start - headerBytes - trailer;
     if (type !== eventType.payload) {
       for (let offset: number | null = 0; offset !== null;) {

@@ -8,6 +8,7 @@ import { eventType, headerBytes } from "../../mysql/binary_log/events.ts";
 import {
   columnType,
   hasBit,
+  hasBytes,
   integerAt,
   type LoggedColumn,
   partialJsonOption,
@@ -37,48 +38,136 @@ export interface Layout {
   readonly width: number;
 }
 
-/** The rows refer to the bytes of `body`. */
-export function* changesIn(type: number, body: Uint8Array, layout: Layout): Generator<RowChange> {
-  const { columns, positions, width } = layout;
-  const verb = rowVerbOf(type);
-  const extraBytes = type >= writeRows ? integerAt(body, prefixBytes, 2) : 0;
-  let at = prefixBytes + extraBytes + packed(columns.length).length;
-  const skipBits = (count: number) => (at += Math.ceil(count / 8)) - Math.ceil(count / 8);
-  const readPresent = () => {
-    const bitmap = skipBits(columns.length);
-    return columns.map((_, index) => index).filter((index) => hasBit(body, bitmap, index));
-  };
-  const readRow = (present: readonly number[]) => {
-    const row = Array<Value>(width).fill(undefined);
-    const nulls = skipBits(present.length);
-    present.forEach((index, bit) => {
-      const { fixedBytes, lengthBytes } = columns[index]!;
-      row[positions[index]!] = hasBit(body, nulls, bit)
-        ? nullValue
-        : body.subarray(at, at += fixedBytes + lengthBytes + integerAt(body, at, lengthBytes));
-    });
-    return row;
-  };
-  const json = columns.flatMap(({ type, lengthBytes }, index) =>
-    type === columnType.json ? [{ position: positions[index]!, lengthBytes }] : []
-  );
-  const inBefore = verb === "INSERT" ? null : readPresent();
-  const inAfter = verb === "DELETE" ? null : readPresent();
-  while (at < body.length) {
-    const start = at;
-    const before = inBefore && readRow(inBefore);
-    const hasDiffs = type === partialUpdate && (body[at++]! & partialJsonOption) !== 0;
-    const diffBits = hasDiffs ? skipBits(json.length) : 0;
-    const after = inAfter && readRow(inAfter);
-    if (hasDiffs && before && after) {
-      // MySQL logs an unchanged JSON column as an empty list of differences.
-      json.forEach(({ position, lengthBytes }, bit) => {
-        const isEmpty = hasBit(body, diffBits, bit) && after[position]?.length === lengthBytes;
-        if (isEmpty) after[position] = before[position];
-      });
+interface Image {
+  /** The indexes of the logged columns that it has. */
+  readonly present: readonly number[];
+  /** By position, for the current row: the offset and then the size of the value. NULL has no bytes. */
+  readonly bounds: number[];
+}
+
+const absent = -1;
+
+/** Goes through the rows of an event. It only finds their values, so that comparing them creates nothing. */
+export class RowReader {
+  readonly #body: Uint8Array;
+  readonly #layout: Layout;
+  readonly #isPartial: boolean;
+  readonly #before: Image | null;
+  readonly #after: Image | null;
+  #at: number;
+
+  constructor(type: number, body: Uint8Array, layout: Layout) {
+    this.#body = body;
+    this.#layout = layout;
+    this.#isPartial = type === partialUpdate;
+    const verb = rowVerbOf(type);
+    const extraBytes = type >= writeRows ? integerAt(body, prefixBytes, 2) : 0;
+    this.#at = prefixBytes + extraBytes + packed(layout.columns.length).length;
+    this.#before = verb === "INSERT" ? null : this.#openImage();
+    this.#after = verb === "DELETE" ? null : this.#openImage();
+  }
+
+  /** Moves to the next row, if there is one. */
+  next(): boolean {
+    const body = this.#body;
+    const start = this.#at;
+    if (start >= body.length) return false;
+    if (this.#before) this.#read(this.#before);
+    if (this.#isPartial && (body[this.#at++]! & partialJsonOption) !== 0) this.#readWithDiffs();
+    else if (this.#after) this.#read(this.#after);
+    if (this.#at === start || this.#at > body.length) {
+      throw new SyntaxError("Cannot read a row event");
     }
-    if (at === start || at > body.length) throw new SyntaxError("Cannot read a row event");
-    yield { before, after };
+    return true;
+  }
+
+  /** The rows refer to the bytes of the event. */
+  change(): RowChange {
+    return { before: this.#rowOf(this.#before), after: this.#rowOf(this.#after) };
+  }
+
+  value(side: keyof RowChange, position: number): Value {
+    return this.#valueOf((side === "before" ? this.#before : this.#after)!, position);
+  }
+
+  /** The positions to which an update has written another value, or one that it cannot compare. */
+  changed(): readonly number[] {
+    const changed: number[] = [];
+    if (this.#before === null || this.#after === null) return changed;
+    const body = this.#body;
+    const old = this.#before.bounds;
+    const { bounds } = this.#after;
+    for (let at = 0; at < bounds.length; at += 2) {
+      if (bounds[at] === absent) continue;
+      const bytes = bounds[at + 1]!;
+      const isKept = old[at] !== absent && old[at + 1] === bytes &&
+        hasBytes(body, old[at]!, body, bounds[at]!, bytes);
+      if (!isKept) changed.push(at / 2);
+    }
+    return changed;
+  }
+
+  #openImage(): Image {
+    const { columns, width } = this.#layout;
+    const bitmap = this.#skipBits(columns.length);
+    const present: number[] = [];
+    for (let index = 0; index < columns.length; index++) {
+      if (hasBit(this.#body, bitmap, index)) present.push(index);
+    }
+    const bounds: number[] = [];
+    while (bounds.length < 2 * width) bounds.push(absent);
+    return { present, bounds };
+  }
+
+  #read({ present, bounds }: Image): void {
+    const body = this.#body;
+    const { columns, positions } = this.#layout;
+    const nulls = this.#skipBits(present.length);
+    for (let bit = 0; bit < present.length; bit++) {
+      const index = present[bit]!;
+      const { fixedBytes, lengthBytes } = columns[index]!;
+      const bytes = hasBit(body, nulls, bit)
+        ? 0
+        : fixedBytes + lengthBytes + integerAt(body, this.#at, lengthBytes);
+      bounds[2 * positions[index]!] = this.#at;
+      bounds[2 * positions[index]! + 1] = bytes;
+      this.#at += bytes;
+    }
+  }
+
+  /** MySQL logs an unchanged JSON column as an empty list of differences. */
+  #readWithDiffs(): void {
+    const { columns, positions } = this.#layout;
+    const json = [...columns.keys()].filter((index) => columns[index]!.type === columnType.json);
+    const diffBits = this.#skipBits(json.length);
+    const after = this.#after!;
+    this.#read(after);
+    json.forEach((index, bit) => {
+      const at = 2 * positions[index]!;
+      const isEmpty = hasBit(this.#body, diffBits, bit) && after.present.includes(index) &&
+        after.bounds[at + 1] === columns[index]!.lengthBytes;
+      if (isEmpty) after.bounds.splice(at, 2, ...this.#before!.bounds.slice(at, at + 2));
+    });
+  }
+
+  #skipBits(count: number): number {
+    const start = this.#at;
+    this.#at += Math.ceil(count / 8);
+    return start;
+  }
+
+  #rowOf(image: Image | null): Row | null {
+    if (image === null) return null;
+    const row: Value[] = [];
+    while (row.length < this.#layout.width) row.push(this.#valueOf(image, row.length));
+    return row;
+  }
+
+  #valueOf({ bounds }: Image, position: number): Value {
+    const start = bounds[2 * position]!;
+    const bytes = bounds[2 * position + 1]!;
+    if (start === absent) return undefined;
+    return bytes === 0 ? nullValue : this.#body.subarray(start, start + bytes);
   }
 }
 

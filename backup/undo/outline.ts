@@ -1,23 +1,25 @@
 /** Reads the events of a transaction for an undo: first what they concern, and then their rows. */
-import {
-  dataViewOf,
-  eventType,
-  type QueryEvent,
-  readQuery,
-} from "../../mysql/binary_log/events.ts";
+import { eventType, isBegin, type QueryEvent, readQuery } from "../../mysql/binary_log/events.ts";
 import type { LogFile, Transaction } from "../../mysql/binary_log/log_file.ts";
-import { Cursor, type RowVerb, rowVerbOf, tableIdOf } from "../../mysql/binary_log/row_events.ts";
+import {
+  integerAt,
+  knownMapOf,
+  type RowVerb,
+  rowVerbOf,
+  tableIdOf,
+} from "../../mysql/binary_log/row_events.ts";
 import type { GtidSet } from "../../mysql/gtid.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
 import { isReplicated } from "../archive/member_logs.ts";
 import type { Statement } from "../archive/statement_text.ts";
 import { visitEvents } from "../archive/transaction_events.ts";
-import { prefixBytes } from "./image_events.ts";
 import { markedGtids } from "./markers.ts";
 import { unknownSession } from "./sessions.ts";
 import type { RowEvent } from "./table_log.ts";
 
 export interface MappedTable extends TableName {
+  /** Identifies the table. */
+  readonly key: string;
   /** The body of its Table_map event. */
   readonly map: Uint8Array;
   /** Empty for a table that was only locked. */
@@ -53,7 +55,7 @@ export async function readOutline(
     statement: null,
   };
   const addQuery = ({ text, database, isUndecodable }: QueryEvent) => {
-    if (text === "BEGIN" || text === "COMMIT") return;
+    if (text === "COMMIT") return;
     if (text.startsWith("SAVEPOINT ")) outline.marked ??= markedGtids(text);
     else if (text.startsWith("XA ")) outline.isXa = true;
     else if (text.startsWith("ROLLBACK")) outline.rollsBack = true;
@@ -67,17 +69,14 @@ export async function readOutline(
     const verb = rowVerbOf(type);
     if (verb !== undefined) tables.get(tableIdOf(start))!.verbs.add(verb);
     else if (type === eventType.query || type === eventType.loadQuery) {
-      outline.thread ??= isReplicated(file, transaction)
-        ? unknownSession
-        : dataViewOf(start).getUint32(0, true);
-      addQuery(readQuery(start, type));
+      outline.thread ??= isReplicated(file, transaction) ? unknownSession : integerAt(start, 0, 4);
+      if (type !== eventType.query || !isBegin(start)) addQuery(readQuery(start, type));
     }
     return type === eventType.tableMap && !tables.has(tableIdOf(start));
   };
   await visitBodies(file, transaction, isNewMap, (_, body) => {
-    const cursor = new Cursor(body, prefixBytes);
-    const name = { schema: cursor.name(), name: cursor.name() };
-    tables.set(tableIdOf(body), { ...name, map: new Uint8Array(body), verbs: new Set() });
+    const { database: schema, table: name, key, body: map } = knownMapOf(body);
+    tables.set(tableIdOf(body), { schema, name, key, map, verbs: new Set() });
   });
   return outline;
 }

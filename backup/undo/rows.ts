@@ -1,4 +1,5 @@
 /** Rows as the binary log encodes their values. Pure. */
+import { hasBytes } from "../../mysql/binary_log/row_events.ts";
 import type { NumberPages } from "./number_pages.ts";
 import type { Units } from "./units.ts";
 
@@ -34,9 +35,7 @@ export interface Storage {
 
 export function isSame(one: Value, other: Value): boolean {
   if (one === undefined || other === undefined) return one === other;
-  if (one.length !== other.length) return false;
-  for (let at = 0; at < one.length; at++) if (one[at] !== other[at]) return false;
-  return true;
+  return one.length === other.length && hasBytes(one, 0, other, 0, one.length);
 }
 
 export function bytesOf(row: Row | null): number {

@@ -1,5 +1,4 @@
 /** Finds the shapes of logged row changes. The binary log has no column names, so it asks a server. */
-import { Buffer } from "node:buffer";
 import type { LogFile, Transaction } from "../../mysql/binary_log/log_file.ts";
 import {
   readTableMap,
@@ -10,7 +9,7 @@ import {
 import { type Query, text } from "../../mysql/sql/rows.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
 import { isTable } from "../restore/table_names.ts";
-import { changesIn, type Layout, prefixBytes } from "./image_events.ts";
+import { type Layout, RowReader } from "./image_events.ts";
 import { type MappedTable, type Outline, readRowEvents } from "./outline.ts";
 import { isSame, type Value } from "./rows.ts";
 import type { Shape, ShapeCounts, Written } from "./shapes.ts";
@@ -60,13 +59,13 @@ export class ShapeReader {
     const tables = new Map<number, MappedTable>();
     for (const [id, table] of outline.tables) {
       if (table.verbs.size === 0 || !isWanted(table)) continue;
-      if (!this.#tables.has(keyOf(table))) await this.#describe(table);
+      if (!this.#tables.has(table.key)) await this.#describe(table);
       tables.set(id, table);
     }
     const counts = new Map<Shape, number>();
     if (tables.size === 0) return counts;
     await readRowEvents(file, transaction, tables, (table, event) => {
-      for (const shape of this.shapesIn(table, event)) {
+      for (const shape of this.#shapesIn(table.key, event)) {
         if (shape === null) this.isLimited = true;
         else counts.set(shape, (counts.get(shape) ?? 0) + 1);
       }
@@ -75,8 +74,12 @@ export class ShapeReader {
   }
 
   /** One for each row, or null if it is unknown. `count` must have seen the table. */
-  shapesIn(name: TableName, { type, map, body }: RowEvent): readonly (Shape | null)[] {
-    const table = this.#tables.get(keyOf(name));
+  shapesIn(name: TableName, event: RowEvent): readonly (Shape | null)[] {
+    return this.#shapesIn(keyOf(name), event);
+  }
+
+  #shapesIn(key: string, { type, map, body }: RowEvent): readonly (Shape | null)[] {
+    const table = this.#tables.get(key);
     const layout = table && layoutOf(table, map);
     if (!table || !layout) return [null];
     const verb = rowVerbOf(type)!;
@@ -85,28 +88,29 @@ export class ShapeReader {
       counter.read(body, 0);
       return Array(counter.rows ?? 1).fill(this.#shapeOf(table, verb, layout.width, []));
     }
-    return Array.from(changesIn(type, body, layout), ({ before, after }) => {
-      const changed = layout.positions.filter((at) =>
-        after![at] !== undefined && !isSame(before![at], after![at])
-      );
+    const shapes: (Shape | null)[] = [];
+    for (const rows = new RowReader(type, body, layout); rows.next();) {
+      const changed = rows.changed();
       const shape = this.#shapeOf(table, verb, layout.width, changed);
-      if (shape === null || layout.width !== table.columns.length) return shape;
+      shapes.push(shape);
+      if (shape === null || layout.width !== table.columns.length) continue;
       for (const at of changed) {
         const { label, isMaintained } = table.columns[at]!;
-        if (isMaintained) continue;
         const known = shape.written.get(label);
+        if (isMaintained || known?.before === null && known.after === null) continue;
         shape.written.set(label, {
-          before: constantOf(known?.before, before![at]),
-          after: constantOf(known?.after, after![at]),
+          before: constantOf(known?.before, rows.value("before", at)),
+          after: constantOf(known?.after, rows.value("after", at)),
         });
       }
-      return shape;
-    });
+    }
+    return shapes;
   }
 
   #shapeOf(table: KnownTable, verb: RowVerb, width: number, changed: readonly number[]) {
     const { schema, name, shapes } = table;
-    const logged = `${verb} ${width} ${changed}`;
+    // A table has at most 4,096 columns, and joining numbers would take much longer.
+    const logged = String.fromCharCode(verb.charCodeAt(0), width, ...changed);
     const known = shapes.get(logged);
     if (known !== undefined) return known;
     if (++this.#shapeCount > shapesMax) return null;
@@ -156,10 +160,10 @@ function constantOf(known: Uint8Array | null | undefined, value: Value): Uint8Ar
 
 function layoutOf(table: KnownTable, map: Uint8Array): Layout | null {
   const { last } = table;
-  if (last && Buffer.compare(last.map, map.subarray(prefixBytes)) === 0) return last.layout;
+  if (last && (last.map === map || isSame(last.map, map))) return last.layout;
   const { columns } = readTableMap(map);
   const layout = columns && { columns, positions: [...columns.keys()], width: columns.length };
-  table.last = { map: map.slice(prefixBytes), layout };
+  table.last = { map, layout };
   return layout;
 }
 

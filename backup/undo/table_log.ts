@@ -9,7 +9,7 @@ import {
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { Step } from "./alterations.ts";
 import { hasLoggedPrecision, hasSameEncoding } from "./column_metadata.ts";
-import { changesIn, hidesCascades, type Layout, prefixBytes } from "./image_events.ts";
+import { hidesCascades, type Layout, prefixBytes, RowReader } from "./image_events.ts";
 import { type RefusalReason, type Refuse, UndoRefusal } from "./refusal.ts";
 import { type Origin, RowTracker } from "./row_tracker.ts";
 import { bytesOf, type ChangeKind, isSame, type RowChange, type Storage } from "./rows.ts";
@@ -117,8 +117,9 @@ export class TableLog {
     let row = 0;
     const isFull = isCandidate &&
       new RowCounter(event.type, layout.columns, event.body, event.body.length).hasFullImages;
-    for (const change of changesIn(event.type, event.body, layout)) {
-      const changed = isInRange ? this.#changedColumns(change) : [];
+    for (const rows = new RowReader(event.type, event.body, layout); rows.next();) {
+      const change = rows.change();
+      const changed = isInRange ? rows.changed() : [];
       const isSelected = isCandidate && (hasShape?.[row++] ?? true) &&
         (this.#options.selection.columns.length === 0 || changed.some((at) => this.#isChosen[at]));
       if (isInRange) this.#count(kinds[verb], changed, isSelected);
@@ -174,14 +175,6 @@ export class TableLog {
     if (Math.max(bytesOf(before), bytesOf(after)) <= rowMegabytesMax * 2 ** 20) return true;
     this.#refuse("size", `has a row of more than ${rowMegabytesMax} MB`);
     return false;
-  }
-
-  #changedColumns({ before, after }: RowChange): readonly number[] {
-    const changed: number[] = [];
-    after?.forEach((value, at) => {
-      if (before !== null && value !== undefined && !isSame(before[at], value)) changed.push(at);
-    });
-    return changed;
   }
 
   #count(change: ChangeKind, changed: readonly number[], selected: boolean): void {

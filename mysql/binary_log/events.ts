@@ -206,6 +206,16 @@ export function readQuery(body: Uint8Array, type: number = eventType.query): Que
   };
 }
 
+const begin = new TextEncoder().encode("BEGIN");
+
+/** Nearly every Query event is one, so this decodes nothing. */
+export function isBegin(body: Uint8Array): boolean {
+  const start = queryFixedBytes + body[11]! + 256 * body[12]! + body[8]! + 1;
+  if (body.length !== start + begin.length) return false;
+  for (let at = 0; at < begin.length; at++) if (body[start + at] !== begin[at]) return false;
+  return true;
+}
+
 /** Cuts a logged statement where a password or its hash may follow. */
 export function withoutPasswords(sql: string): string {
   return sql.replace(/\b(IDENTIFIED|PASSWORD)\b[^]*/i, "$1 <hidden>");

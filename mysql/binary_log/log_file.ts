@@ -13,6 +13,7 @@ import {
   serverVersionOf,
 } from "./events.ts";
 import { emptySet, type GtidSet, parse } from "../gtid.ts";
+import { integerAt } from "./row_events.ts";
 
 export interface Transaction extends GtidEvent {
   readonly start: number;
@@ -32,6 +33,8 @@ export const bodyBytesMax = 2 ** 16;
 const copyBytes = 2 ** 20;
 const fromStart: Deno.SeekMode.Start = 0;
 const encryptedMagic = 0xfd;
+/** In the header of an event. */
+const sizeOffset = 9;
 /** The flags of the first event. */
 const flagsOffset = magic.length + 17;
 const inUseFlag = 0x1;
@@ -92,15 +95,15 @@ export class LogFile implements Disposable {
 
   /** The format description ends with the checksum algorithm and its own checksum of four bytes. */
   get hasChecksums(): boolean {
-    const { bytes } = readHeader(dataViewOf(this.header), magic.length);
+    const bytes = integerAt(this.header, magic.length + sizeOffset, 4);
     return this.header[magic.length + bytes - 5] === 1;
   }
 
   /** The complete events from `start` on. An event that is still being written is left out. */
   *events(start: number, end = this.size): Generator<LogEvent> {
-    for (let event = this.#eventAt(start, end); event !== null;) {
+    for (let event = this.eventAt(start, end); event !== null;) {
       yield event;
-      event = this.#eventAt(event.end, end);
+      event = this.eventAt(event.end, end);
     }
   }
 
@@ -117,16 +120,34 @@ export class LogFile implements Disposable {
 
   /** The last one may be incomplete, unless the server has reported it as executed. */
   *transactions(start = this.header.length): Generator<Transaction> {
-    let open: Omit<Transaction, "end"> | null = null;
-    let end = start;
-    for (const event of this.events(start)) {
+    let open: (GtidEvent & { start: number; end: number }) | null = null;
+    for (let event = this.eventAt(start); event !== null; event = this.eventAt(event.end)) {
       if (boundaries.has(event.type)) {
-        if (open !== null) yield { ...open, end };
-        open = isGtidEvent(event.type) ? { ...this.gtid(event), start: event.start } : null;
+        if (open !== null) yield open;
+        open = null;
       }
-      end = event.end;
+      if (isGtidEvent(event.type)) {
+        const { source, number, at } = this.gtid(event);
+        open = { source, number, at, start: event.start, end: event.end };
+      } else if (open !== null) open.end = event.end;
     }
-    if (open !== null) yield { ...open, end };
+    if (open !== null) yield open;
+  }
+
+  /** The wanted transactions, from the last to the first. */
+  *backwards(isWanted: (transaction: Transaction) => boolean): Generator<Transaction> {
+    // The objects of a whole file would not fit into the heap.
+    const starts: number[] = [];
+    for (const one of this.transactions()) if (isWanted(one)) starts.push(one.start);
+    for (const start of starts.reverse()) yield this.transactions(start).next().value;
+  }
+
+  /** Null unless a complete event is there. */
+  eventAt(start: number, end = this.size): LogEvent | null {
+    if (start + headerBytes > end) return null;
+    const offset = this.#load(start, headerBytes);
+    const { type, bytes } = readHeader(this.#view, offset);
+    return bytes < headerBytes || start + bytes > end ? null : { type, start, end: start + bytes };
   }
 
   /** Decodes an event for which `isGtidEvent` holds. */
@@ -161,19 +182,12 @@ export class LogFile implements Disposable {
   /** Returns the offset of the next chunk, or null at the end of the log. */
   #visitChunk(start: number, visit: (event: LogEvent) => void): number | null {
     for (const limit = start + scanBytes; start < limit;) {
-      const event = this.#eventAt(start, this.size);
+      const event = this.eventAt(start);
       if (event === null) return null;
       visit(event);
       start = event.end;
     }
     return start;
-  }
-
-  #eventAt(start: number, end: number): LogEvent | null {
-    if (start + headerBytes > end) return null;
-    const offset = this.#load(start, headerBytes);
-    const { type, bytes } = readHeader(this.#view, offset);
-    return bytes < headerBytes || start + bytes > end ? null : { type, start, end: start + bytes };
   }
 
   #checkMagic(): void {
@@ -195,9 +209,11 @@ export class LogFile implements Disposable {
   #load(start: number, length: number): number {
     const offset = start - this.#windowStart;
     if (offset >= 0 && offset + length <= this.#window.length) return offset;
+    // A reader that has gone back may go further back.
+    const lead = offset < 0 ? Math.min(start, windowBytes) : 0;
     const bytes = Math.min(Math.max(length, windowBytes), this.size - start);
-    this.#setWindow(start, this.#read(start, bytes));
-    return 0;
+    this.#setWindow(start - lead, this.#read(start - lead, lead + bytes));
+    return lead;
   }
 
   /** After a short read, `#load` gets the rest. */

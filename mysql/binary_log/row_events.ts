@@ -97,6 +97,46 @@ export function readTableMap(body: Uint8Array): TableMap {
   return { database: cursor.name(), table: cursor.name(), columns: readColumns(body, cursor) };
 }
 
+/** With a copy of the event's body. */
+export interface KnownMap extends TableMap {
+  readonly body: Uint8Array;
+  /** Identifies the table. */
+  readonly key: string;
+}
+
+const knownMaps = new Map<number, KnownMap>();
+const knownBytesMax = 2 ** 16;
+let knownBytes = 0;
+
+/** Each transaction repeats the events of its tables, so equal bytes usually give the same object. */
+export function knownMapOf(body: Uint8Array): KnownMap {
+  const id = tableIdOf(body);
+  const known = knownMaps.get(id);
+  if (known?.body.length === body.length && hasBytes(body, 0, known.body, 0, body.length)) {
+    return known;
+  }
+  if ((knownBytes += body.length) > knownBytesMax) {
+    knownMaps.clear();
+    knownBytes = body.length;
+  }
+  const map = readTableMap(body);
+  const added = { ...map, body: new Uint8Array(body), key: `${map.database}\0${map.table}` };
+  knownMaps.set(id, added);
+  return added;
+}
+
+/** Whether both have the same `count` bytes at these offsets. */
+export function hasBytes(
+  one: Uint8Array,
+  oneAt: number,
+  other: Uint8Array,
+  otherAt: number,
+  count: number,
+): boolean {
+  for (let at = 0; at < count; at++) if (one[oneAt + at] !== other[otherAt + at]) return false;
+  return true;
+}
+
 function readColumns(body: Uint8Array, cursor: Cursor): readonly LoggedColumn[] | null {
   const count = cursor.packedInteger();
   const types = cursor.skip(count);

@@ -388,7 +388,7 @@ export function sendDump(
   const packet = Buffer.concat([Buffer.alloc(4), request]);
   packet.writeUIntLE(request.length, 0, 3);
   const chunks: Buffer[] = [];
-  const continued: Buffer[] = [];
+  const continued: Uint8Array[] = [];
   let missingBytes = 0;
   const end = (error: QueryError | null) => {
     stream.removeAllListeners("data");
@@ -398,25 +398,34 @@ export function sendDump(
     chunks.push(chunk);
     missingBytes -= chunk.length;
     if (missingBytes > 0) return;
-    let rest = Buffer.concat(chunks.splice(0));
-    while (rest.length >= 4) {
-      const bytes = Math.min(4 + rest.readUIntLE(0, 3), eventBytesMax);
-      missingBytes = bytes - rest.length;
+    const data = Buffer.concat(chunks.splice(0));
+    const { buffer, byteOffset } = data;
+    let at = 0;
+    while (at + 4 <= data.length) {
+      const bytes = Math.min(4 + data.readUIntLE(at, 3), eventBytesMax);
+      missingBytes = at + bytes - data.length;
       if (missingBytes > 0) break;
-      continued.push(rest.subarray(continued.length === 0 ? 0 : 4, bytes));
-      rest = rest.subarray(bytes);
-      if (bytes === fullPacketBytes) continue;
-      const reply = continued.length === 1 ? continued.pop()! : Buffer.concat(continued.splice(0));
+      const start = at;
+      at += bytes;
       try {
-        if (reply[4] === errorPacket) return end(errorOf(reply));
-        if (reply[4] !== 0 || isLast(reply.subarray(5)) || bytes === eventBytesMax) {
-          return end(null);
+        // A reply starts with its status, and a continuation does not.
+        const isFirst = continued.length === 0;
+        if (isFirst && (bytes === 4 || data[start + 4] !== 0)) {
+          const reply = data.subarray(start, at);
+          return end(reply[4] === errorPacket ? errorOf(reply) : null);
         }
+        const skipped = isFirst ? 5 : 4;
+        // A Buffer takes much longer to create.
+        const part = new Uint8Array(buffer, byteOffset + start + skipped, bytes - skipped);
+        if (!isFirst || bytes === fullPacketBytes) continued.push(part);
+        if (bytes === fullPacketBytes) continue;
+        const event = isFirst ? part : Buffer.concat(continued.splice(0));
+        if (isLast(event) || bytes === eventBytesMax) return end(null);
       } catch (error) {
         return end(error as QueryError);
       }
     }
-    chunks.push(rest);
+    chunks.push(data.subarray(at));
   }).write(packet);
 }
 
