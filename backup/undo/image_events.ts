@@ -21,6 +21,8 @@ import { nullValue, type Row, type RowChange, type Value } from "./rows.ts";
 /** The table ID and the flags, with which Table_map events and row events begin. */
 export const prefixBytes = 8;
 const writeRows = 30;
+/** From here on, a packed integer needs more bytes. */
+const oneByteEnd = 251;
 const noForeignKeyChecks = 0x2;
 /** From MySQL 9.6 on, the server runs cascades itself and logs their rows. */
 const loggedCascades = 0x10;
@@ -55,6 +57,7 @@ export class RowReader {
   readonly #before: Image | null;
   readonly #after: Image | null;
   #at: number;
+  #changed: readonly number[] = [];
 
   constructor(type: number, body: Uint8Array, layout: Layout) {
     this.#body = body;
@@ -62,7 +65,7 @@ export class RowReader {
     this.#isPartial = type === partialUpdate;
     const verb = rowVerbOf(type);
     const extraBytes = type >= writeRows ? integerAt(body, prefixBytes, 2) : 0;
-    this.#at = prefixBytes + extraBytes + packed(layout.columns.length).length;
+    this.#at = prefixBytes + extraBytes + (layout.columns.length < oneByteEnd ? 1 : 3);
     this.#before = verb === "INSERT" ? null : this.#openImage();
     this.#after = verb === "DELETE" ? null : this.#openImage();
   }
@@ -90,21 +93,28 @@ export class RowReader {
     return this.#valueOf((side === "before" ? this.#before : this.#after)!, position);
   }
 
-  /** The positions to which an update has written another value, or one that it cannot compare. */
+  /**
+   * The positions to which an update has written another value, or one that it cannot compare. It is
+   * the same object as for the previous row if they are equal.
+   */
   changed(): readonly number[] {
-    const changed: number[] = [];
-    if (this.#before === null || this.#after === null) return changed;
+    if (this.#before === null || this.#after === null) return this.#changed;
     const body = this.#body;
     const old = this.#before.bounds;
     const { bounds } = this.#after;
+    const changed: number[] = [];
+    let isEqual = true;
     for (let at = 0; at < bounds.length; at += 2) {
       if (bounds[at] === absent) continue;
       const bytes = bounds[at + 1]!;
       const isKept = old[at] !== absent && old[at + 1] === bytes &&
         hasBytes(body, old[at]!, body, bounds[at]!, bytes);
-      if (!isKept) changed.push(at / 2);
+      if (isKept) continue;
+      isEqual &&= this.#changed[changed.length] === at >> 1;
+      changed.push(at >> 1);
     }
-    return changed;
+    if (!isEqual || changed.length !== this.#changed.length) this.#changed = changed;
+    return this.#changed;
   }
 
   #openImage(): Image {
@@ -173,10 +183,18 @@ export class RowReader {
 
 /** A full image. A value that the row lacks becomes NULL. */
 export function imageOf(row: Row, { positions }: Layout): Uint8Array {
-  const values = positions.map((position) => row[position] ?? nullValue);
-  const nulls = new Uint8Array(Math.ceil(values.length / 8));
-  values.forEach(({ length }, index) => nulls[index >> 3]! |= Number(length === 0) << (index & 7));
-  return Buffer.concat([nulls, ...values]);
+  let at = Math.ceil(positions.length / 8);
+  const bytes = positions.reduce((sum, position) => sum + (row[position]?.length ?? 0), at);
+  // It comes from a pool. An array with its own memory takes much longer to create.
+  const image = Buffer.allocUnsafe(bytes);
+  for (let index = 0; index < at; index++) image[index] = 0;
+  positions.forEach((position, index) => {
+    const value = row[position] ?? nullValue;
+    if (value.length === 0) image[index >> 3]! |= 1 << (index & 7);
+    image.set(value, at);
+    at += value.length;
+  });
+  return image;
 }
 
 /** Table ID 1, and flag 1: exact BIT lengths in a Table_map event, the end of a statement in a row event. */
@@ -215,7 +233,9 @@ function event(type: number, body: readonly Uint8Array[], hasChecksum: boolean):
 }
 
 function packed(number: number): Uint8Array {
-  return number < 251 ? Uint8Array.of(number) : Uint8Array.of(252, number & 0xff, number >> 8);
+  return number < oneByteEnd
+    ? Uint8Array.of(number)
+    : Uint8Array.of(252, number & 0xff, number >> 8);
 }
 
 /** Encodes in parts, because the heap has room for only one copy of a large statement. */

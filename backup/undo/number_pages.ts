@@ -14,6 +14,7 @@ interface Frame {
 }
 
 const pageBytes = 4_096;
+const recentFrames = 1_024;
 const pageNumbers = pageBytes / Uint32Array.BYTES_PER_ELEMENT;
 
 export class NumberPages {
@@ -22,6 +23,8 @@ export class NumberPages {
   /** They are reused in rotation. */
   readonly #frames: Frame[] = [];
   readonly #byPage = new Map<number, Frame>();
+  /** By the low bits of the page: the frame that was used last. It may have another page by now. */
+  readonly #recent = Array<Frame | undefined>(recentFrames).fill(undefined);
   #loads = 0;
   #allocated = 0;
 
@@ -48,7 +51,10 @@ export class NumberPages {
 
   #frameOf(address: number): Frame {
     const page = Math.floor(address / pageNumbers);
-    return this.#byPage.get(page) ?? this.#load(page);
+    const slot = page % recentFrames;
+    const recent = this.#recent[slot];
+    if (recent?.page === page) return recent;
+    return this.#recent[slot] = this.#byPage.get(page) ?? this.#load(page);
   }
 
   #load(page: number): Frame {
@@ -56,6 +62,7 @@ export class NumberPages {
     if (frame.isChanged) this.#file.write(frame.page * pageBytes, frame.bytes);
     frame.isChanged = false;
     this.#byPage.delete(frame.page);
+    frame.page = -1;
     this.#file.read(page * pageBytes, frame.bytes);
     frame.page = page;
     this.#byPage.set(page, frame);

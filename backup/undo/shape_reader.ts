@@ -89,9 +89,12 @@ export class ShapeReader {
       return Array(counter.rows ?? 1).fill(this.#shapeOf(table, verb, layout.width, []));
     }
     const shapes: (Shape | null)[] = [];
+    let previous: readonly number[] | null = null;
+    let shape = null;
     for (const rows = new RowReader(type, body, layout); rows.next();) {
       const changed = rows.changed();
-      const shape = this.#shapeOf(table, verb, layout.width, changed);
+      if (changed !== previous) shape = this.#shapeOf(table, verb, layout.width, changed);
+      previous = changed;
       shapes.push(shape);
       if (shape === null || layout.width !== table.columns.length) continue;
       for (const at of changed) {

@@ -149,8 +149,12 @@ export class Summarizer {
     const { at } = transaction;
     const isWithin = at >= this.#period.from;
     if (marked !== null) this.#undos.add(marked, counts);
-    const isApart = marked !== null ||
-      [...counts].filter(([shape, rows]) => !this.#isLoad(shape, at, rows, thread)).length === 0;
+    const schemas: string[] = [];
+    let isApart = true;
+    for (const [shape, rows] of marked === null ? counts : []) {
+      if (!this.#isLoad(shape, at, rows, thread)) isApart = false;
+      if (!schemas.includes(shape.schema)) schemas.push(shape.schema);
+    }
     for (const [shape, rows] of counts) {
       const stretch = stretchOf(transaction, rows, counts.size > 1 ? counts : undefined);
       if (!isApart) (isWithin ? this.#within : this.#earlier).add(shape, stretch);
@@ -161,7 +165,7 @@ export class Summarizer {
     if (isApart) return;
     this.#work.add(transaction, thread, counts);
     this.#lastAt = Math.max(this.#lastAt, at);
-    for (const name of new Set(counts.keys().map(({ schema }) => schema))) {
+    for (const name of schemas) {
       const schema = this.#schemas.get(name) ?? { count: 0, firstAt: at, knownAt: Infinity };
       this.#schemas.set(name, schema);
       if (++schema.count !== history.transactions) continue;

@@ -1,4 +1,5 @@
 /** Divides the row events of one table into selected changes and other work, and counts them. Pure. */
+import { cacheLast } from "../../lib/cache_last.ts";
 import {
   type LoggedColumn,
   readTableMap,
@@ -76,6 +77,7 @@ export class TableLog {
   /** By column. */
   readonly #isChosen: readonly boolean[];
   readonly #types: LoggedColumn[] = [];
+  readonly #groupOf = cacheLast(this.#findGroup.bind(this));
 
   constructor(table: Definition, options: TableLogOptions) {
     this.table = table;
@@ -122,7 +124,7 @@ export class TableLog {
       const changed = isInRange ? rows.changed() : [];
       const isSelected = isCandidate && (hasShape?.[row++] ?? true) &&
         (this.#options.selection.columns.length === 0 || changed.some((at) => this.#isChosen[at]));
-      if (isInRange) this.#count(kinds[verb], changed, isSelected);
+      if (isInRange) this.#groupOf(kinds[verb], changed, isSelected).count++;
       for (const at of mayCascade ? changed : []) {
         if (!isSelected || !this.#isChosen[at]) this.kept.updated.add(this.table.columns[at]!);
       }
@@ -177,7 +179,7 @@ export class TableLog {
     return false;
   }
 
-  #count(change: ChangeKind, changed: readonly number[], selected: boolean): void {
+  #findGroup(change: ChangeKind, changed: readonly number[], selected: boolean): ChangeGroup {
     const { columns } = this.table;
     const written = changed.filter((at) => !columns[at]!.isGenerated);
     const own = `${change} ${selected} ${written}`;
@@ -187,7 +189,7 @@ export class TableLog {
       const labels = fits ? written.map((at) => columns[at]!.label) : null;
       this.groups.set(key, { change, columns: labels, selected, count: 0 });
     }
-    this.groups.get(key)!.count++;
+    return this.groups.get(key)!;
   }
 
   /** Columns are only added, so their number shows which of them an event has. */

@@ -113,6 +113,7 @@ export class Timelines {
     const index = list.findLastIndex(({ first }) => first.at <= stretch.first.at);
     const previous = list[index];
     if (previous && previous.last.at > stretch.first.at) list[index] = joined(previous, stretch);
+    else if (index === list.length - 1) list.push(stretch);
     else list.splice(index + 1, 0, stretch);
     const lengthMax = Math.max(6, Math.min(96, 15_000 / this.#stretches.size));
     this.#stretches.set(shape, list.length > lengthMax ? shortened(list) : list);
@@ -121,16 +122,16 @@ export class Timelines {
 
 /** Joins the neighbors whose rates differ least, and that are closest. */
 function shortened(list: readonly Stretch[]): Stretch[] {
-  const paces = list.map((_, index) => paceOf(list, index));
-  const costs = list.slice(1).map((other, index) => {
+  const times = list.map(({ first, last }, index) => last.at - first.at + paceOf(list, index));
+  const own = list.map(({ rows }, index) => likelihood(rows, times[index]!));
+  const costs = new Float64Array(list.length - 1).map((_, index) => {
     const one = list[index]!;
-    const oneMs = one.last.at - one.first.at + paces[index]!;
-    const otherMs = other.last.at - other.first.at + paces[index + 1]!;
-    const bothMs = Math.max(oneMs + otherMs, other.last.at - one.first.at);
-    return likelihood(one.rows, oneMs) + likelihood(other.rows, otherMs) -
-      likelihood(one.rows + other.rows, bothMs) + Math.log(1 + other.first.at - one.last.at);
+    const other = list[index + 1]!;
+    const bothMs = Math.max(times[index]! + times[index + 1]!, other.last.at - one.first.at);
+    return own[index]! + own[index + 1]! - likelihood(one.rows + other.rows, bothMs) +
+      Math.log(1 + other.first.at - one.last.at);
   });
-  const costMax = costs.toSorted((one, other) => one - other)[costs.length >> 2]!;
+  const costMax = costs.toSorted()[costs.length >> 2]!;
   const result: Stretch[] = [];
   for (let index = 0; index < list.length; index++) {
     const joins = (costs[index] ?? Infinity) <= Math.min(costMax, costs[index + 1] ?? Infinity);

@@ -49,3 +49,15 @@ Deno.test("encrypted, empty and foreign files are refused", () => {
   assert.throws(() => open(Uint8Array.of(0xfd, 0x62, 0x69, 0x6e)), /binlog_encryption = OFF/);
   for (const size of [0, 100]) assert.throws(() => open(new Uint8Array(size)), /not a binary log/);
 });
+
+Deno.test("a log of many windows gives the same transactions backwards", () => {
+  const many = Array.from(
+    { length: 10_000 },
+    (_, at) => ({ gtid: `${uuid}:${at + 1}`, ends: "innodb" }) as const,
+  );
+  using file = open(fakeBinaryLog({ transactions: many }));
+  assert.ok(file.size > 2 ** 20);
+  const isWanted = ({ number }: { readonly number: bigint }) => number % 3n !== 0n;
+  const forwards = [...file.transactions()].filter(isWanted);
+  assert.deepEqual([...file.backwards(isWanted)], forwards.reverse());
+});

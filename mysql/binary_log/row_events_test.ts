@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readTableMap, RowCounter } from "./row_events.ts";
+import { knownMapOf, readTableMap, RowCounter } from "./row_events.ts";
 
 const idAndFlags = [1, 0, 0, 0, 0, 0, 0, 0];
 const names = [1, 0x73, 0, 1, 0x74, 0];
@@ -51,4 +51,14 @@ Deno.test("a truncated row, an empty image and an unknown type give no count", (
     table: "t",
     columns: null,
   });
+});
+
+Deno.test("a table ID that is used again does not get the earlier table or columns", () => {
+  const body = Uint8Array.of(...idAndFlags, ...names, 1, 3, 0);
+  const first = knownMapOf(body);
+  assert.equal(knownMapOf(body.slice()), first);
+  body[body.length - 2] = 8;
+  assert.deepEqual([first, knownMapOf(body)].map(({ columns }) => columns![0]!.type), [3, 8]);
+  body[idAndFlags.length + 4] = 0x75;
+  assert.equal(knownMapOf(body).table, "u");
 });
