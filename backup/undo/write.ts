@@ -58,7 +58,7 @@ export async function writeRows(
       }));
     });
   const all = stepsOf(findings.keys());
-  const kept = await Array.fromAsync(all, (step) => sumKeptColumns(primary, step, "n"));
+  const kept = await Array.fromAsync(all, (step) => sumKeptColumns(primary, step));
   const computed = await Array.fromAsync(all, (step) => readGenerated(plan, step, "expected"));
   const ofSteps = await Array.fromAsync(all, (step) => findTimeZones(plan, step));
   const zones = new Map(ofSteps.flatMap((own) => [...own]));
@@ -78,8 +78,7 @@ export async function writeRows(
   }
   const rejected: number[] = [];
   for (const [at, step] of all.entries()) {
-    if (await sumKeptColumns(primary, step, "o") !== kept[at]) throw unexpectedRows(step);
-    if (step.kind !== "inserted") await readBack(primary, step);
+    if (step.kind !== "inserted") await readBack(primary, step, kept[at]!);
     await checkForeignKeys(primary, step, waitsForLocks ? "" : "NOWAIT");
     for (const [column, sums] of await readGenerated(plan, step, "written")) {
       const expected = computed[at]!.get(column)!;
@@ -98,6 +97,13 @@ function currentRows({ table, kind }: Step): string {
 
 function rowsWithOldKey({ table }: Step): string {
   return `${stagedRows(table, "deleted")} STRAIGHT_JOIN ${rowWithKey(table, "o")}`;
+}
+
+/** The rows that an UPDATE will write. The new values are needed only to find them by a changed key. */
+function updatedRows(step: Step): Readonly<Record<"rows" | "where", string>> {
+  return updatesAny(step.table.log, step.table.key.columns)
+    ? { rows: currentRows(step), where: hasNumber("n", step.numbers) }
+    : { rows: rowsWithOldKey(step), where: hasNumber("o", step.numbers) };
 }
 
 /** The saved rows are compared too, because the read-back relies on them. */
@@ -145,15 +151,17 @@ function updateRows(plan: Plan, step: Step, zone?: string): Promise<void> {
     ...columns.map((column) => `t.${column.name} = ${copied(column, "o")}`),
     ...kept.map(({ name }) => `t.${name} = t.${name}`),
   ];
-  const rows = updatesAny(table.log, table.key.columns)
-    ? `${currentRows(step)} SET ${assignments} WHERE ${hasNumber("n", numbers)}`
-    : `${rowsWithOldKey(step)} SET ${assignments} WHERE ${hasNumber("o", numbers)}`;
+  const { rows, where } = updatedRows(step);
   // Unlike INSERT, an UPDATE with a join validates dates, and converts a TIMESTAMP to local time and back.
   const converts = [...columns, ...kept].some(({ type }) => /^(date|timestamp)/.test(type));
   const own = zone ?? (table.needsLocalTime ? "DEFAULT" : "'+00:00'");
   const settings = `SET SESSION time_zone = ${own}, ` +
     "sql_mode = CONCAT(@@sql_mode, ',ALLOW_INVALID_DATES')";
-  return writeWith(plan, converts || zone ? settings : undefined, `UPDATE ${rows}`);
+  return writeWith(
+    plan,
+    converts || zone ? settings : undefined,
+    `UPDATE ${rows} SET ${assignments} WHERE ${where}`,
+  );
 }
 
 /** `other` is a statement that changes the settings for this write. */
@@ -166,23 +174,27 @@ async function writeWith({ primary, settings }: Plan, other: string | undefined,
   }
 }
 
-/** A checksum of the columns that an UPDATE must leave alone, in the rows with the new or the old key. */
-async function sumKeptColumns(primary: TableReader, step: Step, side: "n" | "o"): Promise<string> {
-  const { table, kind, moves, columns, numbers } = step;
-  if (kind !== "updated" || moves) return "";
+/** The expression for a checksum of the columns that an UPDATE must leave alone. Null for other steps. */
+function keptSum({ table, kind, moves, columns }: Step): string | null {
+  if (kind !== "updated" || moves) return null;
   const kept = writableColumns(table.log.table).filter((column) => !columns.includes(column));
-  const rows = side === "n" ? currentRows(step) : rowsWithOldKey(step);
   const values = kept.map((column) => `IFNULL(CRC32(${exactForms(column, "t")[0]}), '')`);
+  return `SUM(CRC32(CONCAT_WS(',', ${[`o.${numberColumn}`, ...values]})))`;
+}
+
+async function sumKeptColumns(primary: TableReader, step: Step): Promise<string> {
+  const sum = keptSum(step);
+  if (sum === null) return "";
+  const { rows, where } = updatedRows(step);
   const [row = {}] = await primary.query(
-    `SELECT SUM(CRC32(CONCAT_WS(',', ${[`o.${numberColumn}`, ...values]}))) AS sum ` +
-      `FROM ${rows} WHERE ${hasNumber(side, numbers)}`,
+    `SELECT ${sum} AS sum FROM ${rows} WHERE ${where}`,
     writeMs,
   );
   return String(row.sum);
 }
 
 /** Before the commit, because clients may change the rows as soon as the locks are released. */
-async function readBack(primary: TableReader, step: Step): Promise<void> {
+async function readBack(primary: TableReader, step: Step, kept: string): Promise<void> {
   const { table, kind, moves, numbers } = step;
   const written = kind === "deleted" ? writableColumns(table) : step.columns;
   const defaults = table.added.filter(({ fallback }) => kind === "deleted" && fallback !== "other");
@@ -193,9 +205,13 @@ async function readBack(primary: TableReader, step: Step): Promise<void> {
     ),
   ];
   const moved = moves ? joinSaved(step) : "";
-  const rows = `${rowsWithOldKey(step)} ${moved} WHERE ${hasNumber("o", numbers)} ` +
-    `AND IF(${expected.join(" AND ")}, TRUE, FALSE)`;
-  if (await countRows(primary, rows) !== numbers.length) throw unexpectedRows(step);
+  const [row = {}] = await primary.query(
+    `SELECT COUNT(*) AS count, ${keptSum(step) ?? "''"} AS sum ` +
+      `FROM ${rowsWithOldKey(step)} ${moved} WHERE ${hasNumber("o", numbers)} ` +
+      `AND IF(${expected.join(" AND ")}, TRUE, FALSE)`,
+    writeMs,
+  );
+  if (Number(row.count) !== numbers.length || String(row.sum) !== kept) throw unexpectedRows(step);
 }
 
 /** A client that adds a child or deletes a parent from now on waits for the commit, and InnoDB checks it. */
