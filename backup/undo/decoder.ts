@@ -17,8 +17,7 @@ import {
   killServerIn,
   TemporaryServer,
 } from "../temporary/server.ts";
-import type { ChangedTable } from "./changes.ts";
-import { imageSchema } from "./images.ts";
+import { imageSchema, type writeImages } from "./images.ts";
 import { UndoRefusal } from "./refusal.ts";
 import { longMs, numberColumn } from "./sql.ts";
 import { checkSpaceForCopy, type WorkDirectory } from "./work_files.ts";
@@ -32,36 +31,12 @@ const integerTypes: Readonly<Record<number, string>> = {
   [columnType.long]: "int",
 };
 
-/** The BINLOG statements of a table, one in each file. */
-export class StatementFiles {
-  readonly #directory: string;
-  readonly #table: number;
-  #count = 0;
-  #bytes = 0;
-
-  constructor(directory: string, table: number) {
-    this.#table = table;
-    this.#directory = directory;
-  }
-
-  add(statement: Buffer): void {
-    this.#bytes += statement.length;
-    checkSpaceForCopy(this.#directory, this.#bytes);
-    Deno.writeFileSync(this.#path(this.#count++), statement, { createNew: true, mode: 0o600 });
-  }
-
-  /** Deletes each file after its statement. */
-  async runOn(decoder: TableReader, progress: (line: string) => void): Promise<void> {
-    for (let index = 0; index < this.#count; index++) {
-      progress(`Decoding the rows: ${Math.floor(100 * index / this.#count)}%`);
-      await decoder.query(await Deno.readTextFile(this.#path(index)), longMs);
-      await Deno.remove(this.#path(index));
-    }
-  }
-
-  #path(index: number): string {
-    return `${this.#directory}/statement-${this.#table}-${index}`;
-  }
+interface Decoding {
+  /** The work directory, which has the tables. */
+  readonly directory: string;
+  readonly progress: (line: string) => void;
+  /** A column may have got a larger type. */
+  readonly widens: boolean;
 }
 
 export interface DecoderOptions {
@@ -104,6 +79,9 @@ async function startServer(
     "--performance-schema=OFF",
     "--gtid-mode=OFF",
     "--innodb-flush-method=nosync",
+    "--innodb-flush-log-at-trx-commit=0",
+    "--loose-innodb-log-writer-threads=OFF",
+    "--innodb-use-native-aio=OFF",
     "--innodb-doublewrite=OFF",
     "--loose-innodb-redo-log-capacity=16M",
     "--max-allowed-packet=1G",
@@ -127,12 +105,11 @@ async function startServer(
   return await template.start(server, start);
 }
 
-/** MyISAM numbers the images without gaps. With `widens`, a column may have got a larger type. */
+/** MyISAM numbers the images without gaps. */
 export async function decodeImages(
   decoder: TableReader,
-  table: ChangedTable,
-  statements: StatementFiles,
-  { progress, widens }: { readonly progress: (line: string) => void; readonly widens: boolean },
+  { table, statements }: ReturnType<typeof writeImages>,
+  { directory, progress, widens }: Decoding,
 ): Promise<void> {
   await decoder.query(`CREATE DATABASE IF NOT EXISTS ${imageSchema}`);
   if (widens) {
@@ -151,7 +128,12 @@ export async function decodeImages(
       `${numberColumn} INT UNSIGNED AUTO_INCREMENT PRIMARY KEY) ` +
       "ENGINE=MyISAM ROW_FORMAT=DYNAMIC DELAY_KEY_WRITE=1",
   );
-  await statements.runOn(decoder, progress).catch((error) => {
+  const beforeEach = (statement: Buffer) => {
+    checkSpaceForCopy(directory, statement.length);
+    const percent = Math.floor(100 * table.newImages.length / (table.records.length || 1));
+    progress(`Decoding the rows: ${percent}%`);
+  };
+  await runAll(decoder, statements, beforeEach).catch((error) => {
     if (!(error instanceof DatabaseError && error.errno === conversionError)) throw error;
     throw new UndoRefusal(
       "ddl",
@@ -163,4 +145,22 @@ export async function decodeImages(
   );
   if ([row.count, row.last].every((count) => Number(count) === table.sizes.length - 1)) return;
   throw new UndoRefusal("value", `MySQL did not decode all rows of ${tableLabel(table)}`);
+}
+
+/** Each statement is written while the previous one runs. */
+async function runAll(
+  decoder: TableReader,
+  statements: Iterable<Buffer>,
+  beforeEach: (statement: Buffer) => void,
+): Promise<void> {
+  let running: Promise<unknown> = Promise.resolve();
+  try {
+    for (const statement of statements) {
+      await running;
+      beforeEach(statement);
+      running = decoder.query(statement.toString("latin1"), longMs);
+    }
+  } finally {
+    await running;
+  }
 }

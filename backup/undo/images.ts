@@ -24,30 +24,26 @@ interface Place {
   readonly pages: NumberPages;
 }
 
-interface Target {
-  readonly hasChecksums: boolean;
-  readonly write: (statement: Buffer) => void;
-}
-
 export const imageSchema = "images";
-/** The time that MySQL needs for a BINLOG statement grows faster than its size. */
-const statementBytes = 2 ** 18;
+/**
+ * The time that MySQL needs for a BINLOG statement grows faster than its size. One of this size also fits
+ * into the socket's buffer, so that it runs while the next one is written.
+ */
+const statementBytes = 2 ** 17;
 
+/** The images of the table are numbered while `statements` is read. */
 export function writeImages(
   log: TableLog,
   place: Place,
-  { event, hasChecksums }: LogFormat,
-  write: Target["write"],
-): ChangedTable {
+  format: LogFormat,
+): { readonly table: ChangedTable; readonly statements: Iterable<Buffer> } {
   const table = describeTable(log, place);
   if (!hasOneEncoding(table)) throw alteredWithin(table, "another column type");
   if (log.columnsMayHaveMoved && !hasLoggedNames(log)) {
     const message = `later DDL may have moved or replaced columns of ${tableLabel(table)}`;
     throw new UndoRefusal("ddl", message);
   }
-  write(binlogStatement(Buffer.from(event)));
-  writeRows(table, { hasChecksums, write });
-  return table;
+  return { table, statements: statementsOf(table, format) };
 }
 
 function hasLoggedNames({ table, layouts }: TableLog): boolean {
@@ -100,36 +96,38 @@ function describeTable(log: TableLog, { index, first, pages }: Place): ChangedTa
   };
 }
 
-function writeRows(table: ChangedTable, { hasChecksums, write }: Target): void {
+function* statementsOf(table: ChangedTable, { event, hasChecksums }: LogFormat): Generator<Buffer> {
+  yield binlogStatement(Buffer.from(event));
   const { log: { tracker }, layout, first, records, changeOf, sizes } = table;
   const map = renamedMap(layout.map, table.images);
   const pending: Uint8Array[] = [];
   let pendingBytes = 0;
   const flush = () => {
-    write(
-      binlogStatement(insertEvents(map, layout.columns.length, pending.splice(0), hasChecksums)),
-    );
     pendingBytes = 0;
+    const events = insertEvents(map, layout.columns.length, pending.splice(0), hasChecksums);
+    return binlogStatement(events);
   };
   const add = (row: Row | null, change: number) => {
     if (row === null) return 0;
     const image = imageOf(row, layout);
     pending.push(image);
     pendingBytes += image.length;
-    if (pendingBytes >= statementBytes) flush();
     sizes.push(image.length);
     changeOf.set(sizes.length - 1, change);
     return sizes.length - 1;
   };
   const lacking = (row: Row | null) => layout.positions.filter((at) => row && !row[at]).length;
   sizes.push(0);
-  records.values().forEach((record, index) => {
+  for (let index = 0; index < records.length; index++) {
+    const record = records.at(index);
     const old = tracker.row(record, "old");
     const latest = tracker.row(record, "new");
     if (lacking(old) !== lacking(latest)) throw alteredWithin(table, "a column");
     table.oldImages.push(add(old, first + index));
+    if (pendingBytes >= statementBytes) yield flush();
     table.newImages.push(add(latest, first + index));
+    if (pendingBytes >= statementBytes) yield flush();
     table.counts[kindOf(table, first + index)]++;
-  });
-  if (pending.length > 0) flush();
+  }
+  if (pending.length > 0) yield flush();
 }

@@ -10,7 +10,7 @@ import type { TemporaryServer } from "../temporary/server.ts";
 import { cascadingAncestors, type Define } from "./cascades.ts";
 import type { ChangedTable } from "./changes.ts";
 import { checkLogged, checkVersion, lockPrimary, withStoredNames } from "./checks.ts";
-import { decodeImages, type DecoderOptions, startDecoder, StatementFiles } from "./decoder.ts";
+import { decodeImages, type DecoderOptions, startDecoder } from "./decoder.ts";
 import { History, timeProbesMax } from "./history.ts";
 import { writeImages } from "./images.ts";
 import type { NumberPages } from "./number_pages.ts";
@@ -187,16 +187,10 @@ export class Preparation implements AsyncDisposable {
     let first = 0;
     for (const [index, log] of logs.entries()) {
       try {
-        const statements = new StatementFiles(work.path, index);
-        const table = writeImages(
-          log,
-          { index, first, pages },
-          scan.format!,
-          (sql) => statements.add(sql),
-        );
-        await decodeImages(applier, table, statements, { progress, widens });
-        tables.push(table);
-        first += table.records.length;
+        const images = writeImages(log, { index, first, pages }, scan.format!);
+        await decodeImages(applier, images, { directory: work.path, progress, widens });
+        tables.push(images.table);
+        first += images.table.records.length;
       } catch (error) {
         const hasOthers = tables.length > 0 || log !== logs.at(-1);
         if (!(error instanceof UndoRefusal && this.#isForReview && hasOthers)) throw error;

@@ -9,16 +9,12 @@ import type { TableLog } from "./table_log.ts";
 
 const { pages } = memoryStorage();
 const other = { schema: "shop", name: "other" };
-const imagesOf = (
-  log: TableLog,
-) => [
-  writeImages(
-    log,
-    { index: 0, first: 0, pages },
-    { event: new Uint8Array(), hasChecksums: false },
-    () => {},
-  ),
-];
+function imagesOf(log: TableLog) {
+  const format = { event: new Uint8Array(), hasChecksums: false };
+  const { table, statements } = writeImages(log, { index: 0, first: 0, pages }, format);
+  Array.from(statements);
+  return [table];
+}
 
 function refuses(change: string, clauses: string, table = definition()): boolean {
   const log = tableLog([change], { table, added: ["b"] });

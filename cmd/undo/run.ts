@@ -108,7 +108,9 @@ async function run(context: Undoing, config: Config): Promise<Output> {
   const repository = context.hasRepository
     ? await openArchive(context, settingsFor(flags, config))
     : null;
-  const host = await hostFor(flags, config, env);
+  // It runs mysqld, which takes as long as the logins.
+  const host = hostFor(flags, config, env);
+  host.catch(() => {});
 
   await using resources = new AsyncDisposableStack();
   const connections = await connectToPrimary(
@@ -123,7 +125,7 @@ async function run(context: Undoing, config: Config): Promise<Output> {
     repository,
     connect: () => Promise.resolve(connections.shift()!),
     members: async () => (await (login ??= replicationLogin(context, config))).others,
-    host,
+    host: await host,
     directory,
     templateDirectory: flags.dir === undefined ? directory : undefined,
     signal,
