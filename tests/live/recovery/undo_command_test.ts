@@ -1,5 +1,6 @@
 /** `xenon undo` as an operator runs it, on a single server with its agent. */
 import assert from "node:assert/strict";
+import { imageSchema } from "../../../backup/undo/images.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { quoteShell } from "../../../lib/text.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
@@ -50,6 +51,19 @@ Deno.test("an operator undoes an UPDATE without WHERE", async (t) => {
     assert.deepEqual(ended, { how: "exit", code: 1 });
     assert.match(stderrTail, /--yes/);
     assert.deepEqual(await node.sql("CHECKSUM TABLE shop.customers"), before);
+  });
+
+  await t.step("it keeps only an empty server, and replaces that if it is damaged", async () => {
+    const directory = `${node.stateDirectory}-work/undo`;
+    const namesIn = (path: string) => [...Deno.readDirSync(path)].map(({ name }) => name);
+    assert.deepEqual(namesIn(directory), ["scratch-template"]);
+    const parent = `${directory}/scratch-template`;
+    const template = `${parent}/${namesIn(parent)}`;
+    assert.ok(!namesIn(template).includes(imageSchema));
+    Deno.removeSync(`${template}/mysql.ibd`);
+    const dry = await node.xenon(["undo", gtid, "--dry-run"], limits);
+    assert.deepEqual(dry.ended, { how: "exit", code: 3 }, dry.stderrTail);
+    assert.ok(namesIn(template).includes("mysql.ibd"));
   });
 
   await t.step("the manual's commands print what it shows", () => followManual(node, gtid));

@@ -1,5 +1,7 @@
 /** An undo beside clients, DDL, interruptions and incomplete logs. */
 import assert from "node:assert/strict";
+import { pollFor } from "../../../lib/real_clock.ts";
+import { argumentsOf, processIds } from "../../../mysql/server/server_process.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
@@ -17,6 +19,8 @@ await testUndo("an undo does no harm", ["8.0"], async (scene) => {
     "it notices a row that is replaced just before it is locked": replacedMeanwhile,
     "it continues on another server after an interruption": afterFailover,
     "it releases its locks if the command hangs": whileSuspended,
+    "it rolls a batch back if a written or a kept column is read back differently": wrongWrite,
+    "a refusal during the start of its temporary server leaves nothing": earlyRefusal,
     "it stops at DDL": duringDdl,
     "it stops at a TRUNCATE between two batches": duringTruncate,
     "it reads the archive and the binary log, and refuses a gap": fromArchive,
@@ -104,6 +108,40 @@ async function replacedMeanwhile({ lab, server }: Scene): Promise<void> {
   const { tables: [table] } = await undo(lab, server, gtid, { connect });
   assert.deepEqual(table?.reasons, { missing: 3 });
   assert.deepEqual(await wrongRows(server), ids);
+}
+
+async function wrongWrite({ lab, server }: Scene): Promise<void> {
+  const gtid = await commit(server, mistake);
+  const before = await server.sql("CHECKSUM TABLE shop.t");
+  for (const assignment of ["a = -7", "b = 'x'"]) {
+    const connect = async () => {
+      const connection = await connectAsXenon(server.sandbox);
+      const query = connection.query.bind(connection);
+      connection.query = async (sql, options) => {
+        const rows = await query(sql, options);
+        const fault = `UPDATE shop.t SET ${assignment} WHERE id = 7`;
+        if (sql.startsWith("UPDATE ")) await query(fault, options);
+        return rows;
+      };
+      return connection;
+    };
+    await assert.rejects(undo(lab, server, gtid, { connect }), /read back with other values/);
+    assert.deepEqual(await server.sql("CHECKSUM TABLE shop.t"), before);
+  }
+}
+
+async function earlyRefusal({ lab, server }: Scene): Promise<void> {
+  const directory = `${lab.directory}/undo`;
+  const hasServer = () =>
+    processIds().some((pid) => argumentsOf(pid).some((word) => word.includes(directory)));
+  const gtid = await gtidsOf(server, "TRUNCATE shop.t");
+  const connect = pausingAt(
+    server,
+    "SHOW BINARY LOGS",
+    async () => assert.ok(await pollFor({ everyMs: 20, limitMs: limits.deadlineMs }, hasServer)),
+  );
+  await assert.rejects(undo(lab, server, gtid, { connect }), { reason: "ddl" });
+  assert.deepEqual([hasServer(), [...Deno.readDirSync(directory)]], [false, []]);
 }
 
 async function afterFailover({ lab, server }: Scene): Promise<void> {
