@@ -143,7 +143,7 @@ function insertRows(plan: Plan, { table, moves, numbers }: Step, zone?: string):
 }
 
 function updateRows(plan: Plan, step: Step, zone?: string): Promise<void> {
-  const { table, columns, numbers } = step;
+  const { table, columns } = step;
   const kept = table.log.table.columns.filter((column) =>
     column.isAutomatic && !columns.includes(column)
   );

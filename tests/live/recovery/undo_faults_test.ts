@@ -114,18 +114,21 @@ async function wrongWrite({ lab, server }: Scene): Promise<void> {
   const gtid = await commit(server, mistake);
   const before = await server.sql("CHECKSUM TABLE shop.t");
   for (const assignment of ["a = -7", "b = 'x'"]) {
+    let faults = 0;
     const connect = async () => {
       const connection = await connectAsXenon(server.sandbox);
       const query = connection.query.bind(connection);
       connection.query = async (sql, options) => {
         const rows = await query(sql, options);
-        const fault = `UPDATE shop.t SET ${assignment} WHERE id = 7`;
-        if (sql.startsWith("UPDATE ")) await query(fault, options);
+        if (!sql.startsWith("UPDATE ")) return rows;
+        await query(`UPDATE shop.t SET ${assignment} WHERE id = 7`, options);
+        faults++;
         return rows;
       };
       return connection;
     };
-    await assert.rejects(undo(lab, server, gtid, { connect }), /read back with other values/);
+    await assert.rejects(undo(lab, server, gtid, { connect }), /shop\.t/);
+    assert.equal(faults, 1);
     assert.deepEqual(await server.sql("CHECKSUM TABLE shop.t"), before);
   }
 }
