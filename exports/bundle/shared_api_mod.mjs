@@ -3943,6 +3943,7 @@ var gtidLayout = {
   number: headerBytes + 17,
   times: headerBytes + 42
 };
+var begin = new TextEncoder().encode("BEGIN");
 
 // mysql/sql/tokens.ts
 var space = String.raw`[\0- ]+|(?:#|--(?=[\0- \x7f]|$))[^\n]*|/\*!(?:\d{6}(?=\s)|\d{5})?|/\*[^]*?(?:\*/|$)`;
@@ -5944,7 +5945,8 @@ function buildDialect(version, semiSyncNames, replicaNames) {
       logReplicaUpdates: newNames ? "log_replica_updates" : "log_slave_updates",
       skipReplicaStart: skipReplicaStart(version),
       replicaExecMode: newNames ? "replica_exec_mode" : "slave_exec_mode",
-      replicaNetTimeout: newNames ? "replica_net_timeout" : "slave_net_timeout"
+      replicaNetTimeout: newNames ? "replica_net_timeout" : "slave_net_timeout",
+      replicaTypeConversions: newNames ? "replica_type_conversions" : "slave_type_conversions"
     },
     hasFilterTables: has(version, "replication filter tables")
   };

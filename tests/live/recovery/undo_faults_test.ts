@@ -143,7 +143,7 @@ async function earlyRefusal({ lab, server }: Scene): Promise<void> {
     "SHOW BINARY LOGS",
     async () => assert.ok(await pollFor({ everyMs: 20, limitMs: limits.deadlineMs }, hasServer)),
   );
-  await assert.rejects(undo(lab, server, gtid, { connect }), { reason: "ddl" });
+  await assert.rejects(undo(lab, server, gtid, { connect }), { reason: "statement" });
   assert.deepEqual([hasServer(), [...Deno.readDirSync(directory)]], [false, []]);
 }
 
