@@ -7,6 +7,7 @@ import { versionOf } from "../../mysql/server/server.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import type { Version } from "../../mysql/version.ts";
 import { ScratchTemplate } from "../physical/clone/scratch_server.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { runDdlBytes } from "../table_import/session.ts";
@@ -105,6 +106,10 @@ async function startServer(
   return await template.start(server, start);
 }
 
+export function acceptLargerTypes(version: Version): string {
+  return `SET GLOBAL ${dialectOf(version).variables.replicaTypeConversions} = 'ALL_NON_LOSSY'`;
+}
+
 /** MyISAM numbers the images without gaps. */
 export async function decodeImages(
   decoder: TableReader,
@@ -112,10 +117,7 @@ export async function decodeImages(
   { directory, progress, widens }: Decoding,
 ): Promise<void> {
   await decoder.query(`CREATE DATABASE IF NOT EXISTS ${imageSchema}`);
-  if (widens) {
-    const { replicaTypeConversions } = dialectOf(decoder.version).variables;
-    await decoder.query(`SET GLOBAL ${replicaTypeConversions} = 'ALL_NON_LOSSY'`);
-  }
+  if (widens) await decoder.query(acceptLargerTypes(decoder.version));
   const { images, columns, layout } = table;
   // MySQL would convert an unsigned number as a signed one.
   const definitions = columns.map(({ definition }, at) => {

@@ -62,7 +62,7 @@ const golden: Record<string, readonly string[]> = {
     "",
     ...masterNames,
     oldColumns,
-    "log_slave_updates  slave_exec_mode slave_net_timeout",
+    "log_slave_updates  slave_exec_mode slave_net_timeout slave_type_conversions",
     "filter tables: false",
   ],
   "8.0.21": [
@@ -72,7 +72,7 @@ const golden: Record<string, readonly string[]> = {
     "SET PERSIST super_read_only = ON",
     ...masterNames,
     oldColumns,
-    "log_slave_updates  slave_exec_mode slave_net_timeout",
+    "log_slave_updates  slave_exec_mode slave_net_timeout slave_type_conversions",
     "filter tables: true",
   ],
   "8.0.22": [
@@ -82,7 +82,7 @@ const golden: Record<string, readonly string[]> = {
     "SET PERSIST super_read_only = ON",
     ...masterNames,
     newColumns,
-    "log_slave_updates  slave_exec_mode slave_net_timeout",
+    "log_slave_updates  slave_exec_mode slave_net_timeout slave_type_conversions",
     "filter tables: true",
   ],
   "8.0.25": [
@@ -93,7 +93,7 @@ const golden: Record<string, readonly string[]> = {
     "RESET PERSIST IF EXISTS read_only",
     ...masterNames,
     newColumns,
-    "log_slave_updates skip_slave_start slave_exec_mode slave_net_timeout",
+    "log_slave_updates skip_slave_start slave_exec_mode slave_net_timeout slave_type_conversions",
     "filter tables: true",
   ],
   "8.0.36": [
@@ -104,7 +104,7 @@ const golden: Record<string, readonly string[]> = {
     "RESET PERSIST IF EXISTS read_only",
     ...sourceNames,
     newColumns,
-    "log_replica_updates skip_replica_start replica_exec_mode replica_net_timeout",
+    "log_replica_updates skip_replica_start replica_exec_mode replica_net_timeout replica_type_conversions",
     "filter tables: true",
   ],
 };

@@ -5,6 +5,7 @@ import { sizeQuery } from "../../backup/physical/clone/offer.ts";
 import { fixedQuery } from "../../backup/physical/fixed_settings.ts";
 import { settingsQueries } from "../../backup/temporary/server_settings.ts";
 import { missingGrants } from "../../backup/physical/grants.ts";
+import { acceptLargerTypes } from "../../backup/undo/decoder.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { readListenAddress } from "../../mysql/client/listen_address.ts";
 import {
@@ -70,6 +71,7 @@ export async function saidTo(
     "mysql/buffer_pool/data_files.ts": [dataFilesQuery(version)],
     "mysql/client/listen_address.ts": await heard((ask) => readListenAddress(ask), version),
     "mysql/client/session_settings.ts": [sessionSettings, tableCreationSettings].map(setSession),
+    "backup/undo/decoder.ts": [acceptLargerTypes(version)],
     "mysql/client/slow_logins.ts": statementsOf(waitLonger(silent) ?? { kind: "done" })
       .map(({ sql }) => sql),
     "mysql/objects/definitions.ts": await objectStatements(version),
