@@ -4,14 +4,21 @@ import { columnType } from "../../mysql/binary_log/row_events.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { versionOf } from "../../mysql/server/server.ts";
+import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import type { Version } from "../../mysql/version.ts";
+import { ScratchTemplate } from "../physical/clone/scratch_server.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { runDdlBytes } from "../table_import/session.ts";
 import { isolateServer } from "../temporary/isolation.ts";
-import { emptyServerMs, initializeServer, TemporaryServer } from "../temporary/server.ts";
-import type { ChangedTable } from "./changes.ts";
-import { imageSchema } from "./images.ts";
+import {
+  emptyServerMs,
+  initializeServer,
+  killServerIn,
+  TemporaryServer,
+} from "../temporary/server.ts";
+import { imageSchema, type writeImages } from "./images.ts";
 import { UndoRefusal } from "./refusal.ts";
 import { longMs, numberColumn } from "./sql.ts";
 import { checkSpaceForCopy, type WorkDirectory } from "./work_files.ts";
@@ -25,44 +32,44 @@ const integerTypes: Readonly<Record<number, string>> = {
   [columnType.long]: "int",
 };
 
-/** The BINLOG statements of a table, one in each file. */
-export class StatementFiles {
-  readonly #directory: string;
-  readonly #table: number;
-  #count = 0;
-  #bytes = 0;
+interface Decoding {
+  /** The work directory, which has the tables. */
+  readonly directory: string;
+  readonly progress: (line: string) => void;
+  /** A column may have got a larger type. */
+  readonly widens: boolean;
+}
 
-  constructor(directory: string, table: number) {
-    this.#table = table;
-    this.#directory = directory;
-  }
+export interface DecoderOptions {
+  readonly host: RestoreHost;
+  readonly signal: AbortSignal;
+  /** Where the files of an empty server are kept for the next undo. They never hold a row. */
+  readonly templateDirectory?: string | undefined;
+}
 
-  add(statement: Buffer): void {
-    this.#bytes += statement.length;
-    checkSpaceForCopy(this.#directory, this.#bytes);
-    Deno.writeFileSync(this.#path(this.#count++), statement, { createNew: true, mode: 0o600 });
-  }
-
-  /** Deletes each file after its statement. */
-  async runOn(decoder: TableReader, progress: (line: string) => void): Promise<void> {
-    for (let index = 0; index < this.#count; index++) {
-      progress(`Decoding the rows: ${Math.floor(100 * index / this.#count)}%`);
-      await decoder.query(await Deno.readTextFile(this.#path(index)), longMs);
-      await Deno.remove(this.#path(index));
-    }
-  }
-
-  #path(index: number): string {
-    return `${this.#directory}/statement-${this.#table}-${index}`;
-  }
+/** Starts in the background, while the binary log is read. Disposing of it ends the start too. */
+export function startDecoder(options: DecoderOptions, work: WorkDirectory) {
+  const unneeded = new AbortController();
+  const signal = AbortSignal.any([options.signal, unneeded.signal]);
+  const ready = startServer({ ...options, signal }, work);
+  const settled = ready.catch(() => null);
+  return {
+    ready,
+    async [Symbol.asyncDispose]() {
+      unneeded.abort();
+      // An initialization would take seconds to end by itself.
+      await killServerIn(work.path);
+      await (await settled)?.[Symbol.asyncDispose]();
+    },
+  };
 }
 
 /** Its root account has no password, and only the directory's owner can reach its socket. */
-export async function startDecoder(
-  { host, signal }: { readonly host: RestoreHost; readonly signal: AbortSignal },
+async function startServer(
+  { host, signal, templateDirectory }: DecoderOptions,
   { path, owner }: WorkDirectory,
-  widens = false,
 ): Promise<TemporaryServer> {
+  checkSpaceForCopy(path, 0);
   // For mysqld, a colon in --tmpdir separates directories.
   if (path.includes(":")) throw new Error(`MySQL cannot use ${path}: give a --dir without a colon`);
   const place = { workDirectory: path, owner };
@@ -73,40 +80,44 @@ export async function startDecoder(
     "--performance-schema=OFF",
     "--gtid-mode=OFF",
     "--innodb-flush-method=nosync",
+    "--innodb-flush-log-at-trx-commit=0",
+    "--loose-innodb-log-writer-threads=OFF",
+    "--innodb-use-native-aio=OFF",
     "--innodb-doublewrite=OFF",
     "--loose-innodb-redo-log-capacity=16M",
     "--max-allowed-packet=1G",
     "--temptable-max-ram=64M",
     "--join-buffer-size=32M",
-    ...(widens ? ["slave", "replica"] : []).map((name) =>
-      `--loose-${name}-type-conversions=ALL_NON_LOSSY`
-    ),
   ];
   const server = {
     ...place,
     mysqld: host.mysqld,
     dataDirectory: `${path}/data`,
     memoryBytes: 64 * 2 ** 20,
+    options,
     signal,
   };
-  await initializeServer({ ...server, options });
-  return await TemporaryServer.start({
-    ...server,
-    options,
-    version: await versionOf(host.mysqld),
-    account: { user: "root", password: "" },
-    deadlineMs: emptyServerMs,
-  });
+  const version = await versionOf(host.mysqld);
+  const account = { user: "root", password: "" };
+  const start = () =>
+    TemporaryServer.start({ ...server, version, account, deadlineMs: emptyServerMs });
+  if (templateDirectory === undefined) return await initializeServer(server).then(start);
+  const template = new ScratchTemplate({ parent: templateDirectory, version: version.text, owner });
+  return await template.start(server, start);
 }
 
-/** MyISAM numbers the images without gaps. With `widens`, a column may have got a larger type. */
+export function acceptLargerTypes(version: Version): string {
+  return `SET GLOBAL ${dialectOf(version).variables.replicaTypeConversions} = 'ALL_NON_LOSSY'`;
+}
+
+/** MyISAM numbers the images without gaps. */
 export async function decodeImages(
   decoder: TableReader,
-  table: ChangedTable,
-  statements: StatementFiles,
-  { progress, widens }: { readonly progress: (line: string) => void; readonly widens: boolean },
+  { table, statements }: ReturnType<typeof writeImages>,
+  { directory, progress, widens }: Decoding,
 ): Promise<void> {
   await decoder.query(`CREATE DATABASE IF NOT EXISTS ${imageSchema}`);
+  if (widens) await decoder.query(acceptLargerTypes(decoder.version));
   const { images, columns, layout } = table;
   // MySQL would convert an unsigned number as a signed one.
   const definitions = columns.map(({ definition }, at) => {
@@ -119,7 +130,12 @@ export async function decodeImages(
       `${numberColumn} INT UNSIGNED AUTO_INCREMENT PRIMARY KEY) ` +
       "ENGINE=MyISAM ROW_FORMAT=DYNAMIC DELAY_KEY_WRITE=1",
   );
-  await statements.runOn(decoder, progress).catch((error) => {
+  const beforeEach = (statement: Buffer) => {
+    checkSpaceForCopy(directory, statement.length);
+    const percent = Math.floor(100 * table.newImages.length / (table.records.length || 1));
+    progress(`Decoding the rows: ${percent}%`);
+  };
+  await runAll(decoder, statements, beforeEach).catch((error) => {
     if (!(error instanceof DatabaseError && error.errno === conversionError)) throw error;
     throw new UndoRefusal(
       "ddl",
@@ -131,4 +147,22 @@ export async function decodeImages(
   );
   if ([row.count, row.last].every((count) => Number(count) === table.sizes.length - 1)) return;
   throw new UndoRefusal("value", `MySQL did not decode all rows of ${tableLabel(table)}`);
+}
+
+/** Each statement is written while the previous one runs. */
+async function runAll(
+  decoder: TableReader,
+  statements: Iterable<Buffer>,
+  beforeEach: (statement: Buffer) => void,
+): Promise<void> {
+  let running: Promise<unknown> = Promise.resolve();
+  try {
+    for (const statement of statements) {
+      await running;
+      beforeEach(statement);
+      running = decoder.query(statement.toString("latin1"), longMs);
+    }
+  } finally {
+    await running;
+  }
 }

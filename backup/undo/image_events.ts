@@ -8,6 +8,7 @@ import { eventType, headerBytes } from "../../mysql/binary_log/events.ts";
 import {
   columnType,
   hasBit,
+  hasBytes,
   integerAt,
   type LoggedColumn,
   partialJsonOption,
@@ -20,6 +21,8 @@ import { nullValue, type Row, type RowChange, type Value } from "./rows.ts";
 /** The table ID and the flags, with which Table_map events and row events begin. */
 export const prefixBytes = 8;
 const writeRows = 30;
+/** From here on, a packed integer needs more bytes. */
+const oneByteEnd = 251;
 const noForeignKeyChecks = 0x2;
 /** From MySQL 9.6 on, the server runs cascades itself and logs their rows. */
 const loggedCascades = 0x10;
@@ -37,57 +40,161 @@ export interface Layout {
   readonly width: number;
 }
 
-/** The rows refer to the bytes of `body`. */
-export function* changesIn(type: number, body: Uint8Array, layout: Layout): Generator<RowChange> {
-  const { columns, positions, width } = layout;
-  const verb = rowVerbOf(type);
-  const extraBytes = type >= writeRows ? integerAt(body, prefixBytes, 2) : 0;
-  let at = prefixBytes + extraBytes + packed(columns.length).length;
-  const skipBits = (count: number) => (at += Math.ceil(count / 8)) - Math.ceil(count / 8);
-  const readPresent = () => {
-    const bitmap = skipBits(columns.length);
-    return columns.map((_, index) => index).filter((index) => hasBit(body, bitmap, index));
-  };
-  const readRow = (present: readonly number[]) => {
-    const row = Array<Value>(width).fill(undefined);
-    const nulls = skipBits(present.length);
-    present.forEach((index, bit) => {
-      const { fixedBytes, lengthBytes } = columns[index]!;
-      row[positions[index]!] = hasBit(body, nulls, bit)
-        ? nullValue
-        : body.subarray(at, at += fixedBytes + lengthBytes + integerAt(body, at, lengthBytes));
-    });
-    return row;
-  };
-  const json = columns.flatMap(({ type, lengthBytes }, index) =>
-    type === columnType.json ? [{ position: positions[index]!, lengthBytes }] : []
-  );
-  const inBefore = verb === "INSERT" ? null : readPresent();
-  const inAfter = verb === "DELETE" ? null : readPresent();
-  while (at < body.length) {
-    const start = at;
-    const before = inBefore && readRow(inBefore);
-    const hasDiffs = type === partialUpdate && (body[at++]! & partialJsonOption) !== 0;
-    const diffBits = hasDiffs ? skipBits(json.length) : 0;
-    const after = inAfter && readRow(inAfter);
-    if (hasDiffs && before && after) {
-      // MySQL logs an unchanged JSON column as an empty list of differences.
-      json.forEach(({ position, lengthBytes }, bit) => {
-        const isEmpty = hasBit(body, diffBits, bit) && after[position]?.length === lengthBytes;
-        if (isEmpty) after[position] = before[position];
-      });
+interface Image {
+  /** The indexes of the logged columns that it has. */
+  readonly present: readonly number[];
+  /** By position, for the current row: the offset and then the size of the value. NULL has no bytes. */
+  readonly bounds: number[];
+}
+
+const absent = -1;
+
+/** Goes through the rows of an event. It only finds their values, so that comparing them creates nothing. */
+export class RowReader {
+  readonly #body: Uint8Array;
+  readonly #layout: Layout;
+  readonly #isPartial: boolean;
+  readonly #before: Image | null;
+  readonly #after: Image | null;
+  #at: number;
+  #changed: readonly number[] = [];
+
+  constructor(type: number, body: Uint8Array, layout: Layout) {
+    this.#body = body;
+    this.#layout = layout;
+    this.#isPartial = type === partialUpdate;
+    const verb = rowVerbOf(type);
+    const extraBytes = type >= writeRows ? integerAt(body, prefixBytes, 2) : 0;
+    this.#at = prefixBytes + extraBytes + (layout.columns.length < oneByteEnd ? 1 : 3);
+    this.#before = verb === "INSERT" ? null : this.#openImage();
+    this.#after = verb === "DELETE" ? null : this.#openImage();
+  }
+
+  /** Moves to the next row, if there is one. */
+  next(): boolean {
+    const body = this.#body;
+    const start = this.#at;
+    if (start >= body.length) return false;
+    if (this.#before) this.#read(this.#before);
+    if (this.#isPartial && (body[this.#at++]! & partialJsonOption) !== 0) this.#readWithDiffs();
+    else if (this.#after) this.#read(this.#after);
+    if (this.#at === start || this.#at > body.length) {
+      throw new SyntaxError("Cannot read a row event");
     }
-    if (at === start || at > body.length) throw new SyntaxError("Cannot read a row event");
-    yield { before, after };
+    return true;
+  }
+
+  /** The rows refer to the bytes of the event. */
+  change(): RowChange {
+    return { before: this.#rowOf(this.#before), after: this.#rowOf(this.#after) };
+  }
+
+  value(side: keyof RowChange, position: number): Value {
+    return this.#valueOf((side === "before" ? this.#before : this.#after)!, position);
+  }
+
+  /**
+   * The positions to which an update has written another value, or one that it cannot compare. It is
+   * the same object as for the previous row if they are equal.
+   */
+  changed(): readonly number[] {
+    if (this.#before === null || this.#after === null) return this.#changed;
+    const body = this.#body;
+    const old = this.#before.bounds;
+    const { bounds } = this.#after;
+    const changed: number[] = [];
+    let isEqual = true;
+    for (let at = 0; at < bounds.length; at += 2) {
+      if (bounds[at] === absent) continue;
+      const bytes = bounds[at + 1]!;
+      const isKept = old[at] !== absent && old[at + 1] === bytes &&
+        hasBytes(body, old[at]!, body, bounds[at]!, bytes);
+      if (isKept) continue;
+      isEqual &&= this.#changed[changed.length] === at >> 1;
+      changed.push(at >> 1);
+    }
+    if (!isEqual || changed.length !== this.#changed.length) this.#changed = changed;
+    return this.#changed;
+  }
+
+  #openImage(): Image {
+    const { columns, width } = this.#layout;
+    const bitmap = this.#skipBits(columns.length);
+    const present: number[] = [];
+    for (let index = 0; index < columns.length; index++) {
+      if (hasBit(this.#body, bitmap, index)) present.push(index);
+    }
+    const bounds: number[] = [];
+    while (bounds.length < 2 * width) bounds.push(absent);
+    return { present, bounds };
+  }
+
+  #read({ present, bounds }: Image): void {
+    const body = this.#body;
+    const { columns, positions } = this.#layout;
+    const nulls = this.#skipBits(present.length);
+    for (let bit = 0; bit < present.length; bit++) {
+      const index = present[bit]!;
+      const { fixedBytes, lengthBytes } = columns[index]!;
+      const bytes = hasBit(body, nulls, bit)
+        ? 0
+        : fixedBytes + lengthBytes + integerAt(body, this.#at, lengthBytes);
+      bounds[2 * positions[index]!] = this.#at;
+      bounds[2 * positions[index]! + 1] = bytes;
+      this.#at += bytes;
+    }
+  }
+
+  /** MySQL logs an unchanged JSON column as an empty list of differences. */
+  #readWithDiffs(): void {
+    const { columns, positions } = this.#layout;
+    const json = [...columns.keys()].filter((index) => columns[index]!.type === columnType.json);
+    const diffBits = this.#skipBits(json.length);
+    const after = this.#after!;
+    this.#read(after);
+    json.forEach((index, bit) => {
+      const at = 2 * positions[index]!;
+      const isEmpty = hasBit(this.#body, diffBits, bit) && after.present.includes(index) &&
+        after.bounds[at + 1] === columns[index]!.lengthBytes;
+      if (isEmpty) after.bounds.splice(at, 2, ...this.#before!.bounds.slice(at, at + 2));
+    });
+  }
+
+  #skipBits(count: number): number {
+    const start = this.#at;
+    this.#at += Math.ceil(count / 8);
+    return start;
+  }
+
+  #rowOf(image: Image | null): Row | null {
+    if (image === null) return null;
+    const row: Value[] = [];
+    while (row.length < this.#layout.width) row.push(this.#valueOf(image, row.length));
+    return row;
+  }
+
+  #valueOf({ bounds }: Image, position: number): Value {
+    const start = bounds[2 * position]!;
+    const bytes = bounds[2 * position + 1]!;
+    if (start === absent) return undefined;
+    return bytes === 0 ? nullValue : this.#body.subarray(start, start + bytes);
   }
 }
 
 /** A full image. A value that the row lacks becomes NULL. */
 export function imageOf(row: Row, { positions }: Layout): Uint8Array {
-  const values = positions.map((position) => row[position] ?? nullValue);
-  const nulls = new Uint8Array(Math.ceil(values.length / 8));
-  values.forEach(({ length }, index) => nulls[index >> 3]! |= Number(length === 0) << (index & 7));
-  return Buffer.concat([nulls, ...values]);
+  let at = Math.ceil(positions.length / 8);
+  const bytes = positions.reduce((sum, position) => sum + (row[position]?.length ?? 0), at);
+  // It comes from a pool. An array with its own memory takes much longer to create.
+  const image = Buffer.allocUnsafe(bytes);
+  for (let index = 0; index < at; index++) image[index] = 0;
+  positions.forEach((position, index) => {
+    const value = row[position] ?? nullValue;
+    if (value.length === 0) image[index >> 3]! |= 1 << (index & 7);
+    image.set(value, at);
+    at += value.length;
+  });
+  return image;
 }
 
 /** Table ID 1, and flag 1: exact BIT lengths in a Table_map event, the end of a statement in a row event. */
@@ -126,7 +233,9 @@ function event(type: number, body: readonly Uint8Array[], hasChecksum: boolean):
 }
 
 function packed(number: number): Uint8Array {
-  return number < 251 ? Uint8Array.of(number) : Uint8Array.of(252, number & 0xff, number >> 8);
+  return number < oneByteEnd
+    ? Uint8Array.of(number)
+    : Uint8Array.of(252, number & 0xff, number >> 8);
 }
 
 /** Encodes in parts, because the heap has room for only one copy of a large statement. */

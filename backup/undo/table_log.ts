@@ -1,4 +1,5 @@
 /** Divides the row events of one table into selected changes and other work, and counts them. Pure. */
+import { cacheLast } from "../../lib/cache_last.ts";
 import {
   type LoggedColumn,
   readTableMap,
@@ -9,7 +10,7 @@ import {
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { Step } from "./alterations.ts";
 import { hasLoggedPrecision, hasSameEncoding } from "./column_metadata.ts";
-import { changesIn, hidesCascades, type Layout, prefixBytes } from "./image_events.ts";
+import { hidesCascades, type Layout, prefixBytes, RowReader } from "./image_events.ts";
 import { type RefusalReason, type Refuse, UndoRefusal } from "./refusal.ts";
 import { type Origin, RowTracker } from "./row_tracker.ts";
 import { bytesOf, type ChangeKind, isSame, type RowChange, type Storage } from "./rows.ts";
@@ -76,6 +77,7 @@ export class TableLog {
   /** By column. */
   readonly #isChosen: readonly boolean[];
   readonly #types: LoggedColumn[] = [];
+  readonly #groupOf = cacheLast(this.#findGroup.bind(this));
 
   constructor(table: Definition, options: TableLogOptions) {
     this.table = table;
@@ -117,11 +119,12 @@ export class TableLog {
     let row = 0;
     const isFull = isCandidate &&
       new RowCounter(event.type, layout.columns, event.body, event.body.length).hasFullImages;
-    for (const change of changesIn(event.type, event.body, layout)) {
-      const changed = isInRange ? this.#changedColumns(change) : [];
+    for (const rows = new RowReader(event.type, event.body, layout); rows.next();) {
+      const change = rows.change();
+      const changed = isInRange ? rows.changed() : [];
       const isSelected = isCandidate && (hasShape?.[row++] ?? true) &&
         (this.#options.selection.columns.length === 0 || changed.some((at) => this.#isChosen[at]));
-      if (isInRange) this.#count(kinds[verb], changed, isSelected);
+      if (isInRange) this.#groupOf(kinds[verb], changed, isSelected).count++;
       for (const at of mayCascade ? changed : []) {
         if (!isSelected || !this.#isChosen[at]) this.kept.updated.add(this.table.columns[at]!);
       }
@@ -176,15 +179,7 @@ export class TableLog {
     return false;
   }
 
-  #changedColumns({ before, after }: RowChange): readonly number[] {
-    const changed: number[] = [];
-    after?.forEach((value, at) => {
-      if (before !== null && value !== undefined && !isSame(before[at], value)) changed.push(at);
-    });
-    return changed;
-  }
-
-  #count(change: ChangeKind, changed: readonly number[], selected: boolean): void {
+  #findGroup(change: ChangeKind, changed: readonly number[], selected: boolean): ChangeGroup {
     const { columns } = this.table;
     const written = changed.filter((at) => !columns[at]!.isGenerated);
     const own = `${change} ${selected} ${written}`;
@@ -194,7 +189,7 @@ export class TableLog {
       const labels = fits ? written.map((at) => columns[at]!.label) : null;
       this.groups.set(key, { change, columns: labels, selected, count: 0 });
     }
-    this.groups.get(key)!.count++;
+    return this.groups.get(key)!;
   }
 
   /** Columns are only added, so their number shows which of them an event has. */
