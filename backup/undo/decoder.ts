@@ -130,8 +130,10 @@ export async function decodeImages(
       `${numberColumn} INT UNSIGNED AUTO_INCREMENT PRIMARY KEY) ` +
       "ENGINE=MyISAM ROW_FORMAT=DYNAMIC DELAY_KEY_WRITE=1",
   );
+  let bytes = 0;
   const beforeEach = (statement: Buffer) => {
-    checkSpaceForCopy(directory, statement.length);
+    // Ordering the changes takes about as much space again.
+    checkSpaceForCopy(directory, bytes += statement.length);
     const percent = Math.floor(100 * table.newImages.length / (table.records.length || 1));
     progress(`Decoding the rows: ${percent}%`);
   };

@@ -5,6 +5,7 @@ import {
   RowCounter,
   type RowVerb,
   rowVerbOf,
+  tableKey,
 } from "../../mysql/binary_log/row_events.ts";
 import { type Query, text } from "../../mysql/sql/rows.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
@@ -171,5 +172,5 @@ function layoutOf(table: KnownTable, map: Uint8Array): Layout | null {
 }
 
 function keyOf({ schema, name }: TableName): string {
-  return `${schema}\0${name}`;
+  return tableKey(schema, name);
 }

@@ -120,9 +120,13 @@ export function knownMapOf(body: Uint8Array): KnownMap {
     knownBytes = body.length;
   }
   const map = readTableMap(body);
-  const added = { ...map, body: new Uint8Array(body), key: `${map.database}\0${map.table}` };
+  const added = { ...map, body: new Uint8Array(body), key: tableKey(map.database, map.table) };
   knownMaps.set(id, added);
   return added;
+}
+
+export function tableKey(schema: string, name: string): string {
+  return `${schema}\0${name}`;
 }
 
 /** Whether both have the same `count` bytes at these offsets. */

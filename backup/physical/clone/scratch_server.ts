@@ -128,6 +128,7 @@ export class ScratchTemplate {
     const { dataDirectory, signal } = empty;
     if (await this.take(dataDirectory)) {
       try {
+        signal?.throwIfAborted();
         return await start();
       } catch {
         signal?.throwIfAborted();
@@ -139,6 +140,7 @@ export class ScratchTemplate {
     await initializeServer(empty);
     await realDirectories.removeFile(`${dataDirectory}/auto.cnf`);
     await this.keep(dataDirectory);
+    signal?.throwIfAborted();
     return await start();
   }
 
@@ -156,8 +158,12 @@ export class ScratchTemplate {
     try {
       if (await realDirectories.freeBytes(this.#options.parent) < spareBytes) return;
       await this.#remove(unfinished);
-      await Deno.mkdir(unfinished, { mode: 0o700 });
+      // The server's user must be able to use a template that root has made.
+      await realDirectories.make(unfinished, this.#options.owner);
       if (!await copied(data, `${unfinished}/${await this.#name()}`)) return;
+      // After a power loss, mysqld could hang on an incomplete file instead of failing.
+      const sync = ["find", unfinished, "-exec", "sync", "--", "{}", "+"];
+      if (!succeeded(await run(sync, { deadlineMs: copyMs }))) return;
       await this.forget();
       await Deno.rename(unfinished, this.#directory);
     } catch {

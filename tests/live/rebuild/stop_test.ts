@@ -2,20 +2,18 @@
 import assert from "node:assert/strict";
 import { createRebuildTools } from "../../../agent/features/data/rebuild/rebuild_tools.ts";
 import { Connection } from "../../../mysql/client/client.ts";
-import { connectAsRoot, openForWrites } from "../../../sandbox/sandbox.ts";
+import { programName } from "../../../mysql/client/sessions.ts";
 import { defaultDeadlineMs } from "../../../sandbox/wait.ts";
-import { connectAsXenon, LabServer } from "../support/lab.ts";
+import { LabServer } from "../support/lab.ts";
 
 Deno.test("the agent's idle sessions end before the shutdown, which would wait for them", async () => {
   await using lab = await LabServer.start(1, ["log_error_verbosity=2"]);
   const { sandbox } = lab;
-  await openForWrites(sandbox);
-  await using setup = await connectAsRoot(sandbox, defaultDeadlineMs);
-  await setup.query("CREATE USER client@localhost", { deadlineMs: defaultDeadlineMs });
   const endpoint = { user: "root", password: sandbox.rootPassword, socketPath: sandbox.socket };
-  const login = { ...endpoint, user: "client", password: "", connectMs: defaultDeadlineMs };
+  const login = { ...endpoint, connectMs: defaultDeadlineMs };
+  // An operator may use the agent's account.
   await using client = await Connection.connect({ ...login, asApplication: true });
-  await using _own = await connectAsXenon(sandbox);
+  await using _own = await Connection.connect({ ...login, programName });
   await createRebuildTools({
     ...sandbox,
     endpoint,

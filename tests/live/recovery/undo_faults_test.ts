@@ -127,7 +127,7 @@ async function wrongWrite({ lab, server }: Scene): Promise<void> {
       };
       return connection;
     };
-    await assert.rejects(undo(lab, server, gtid, { connect }), /shop\.t/);
+    await assert.rejects(undo(lab, server, gtid, { connect }), /shop\.t were read back/);
     assert.equal(faults, 1);
     assert.deepEqual(await server.sql("CHECKSUM TABLE shop.t"), before);
   }

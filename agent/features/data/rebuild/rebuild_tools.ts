@@ -41,7 +41,9 @@ const termMs = 10_000;
 const killedMs = 10_000;
 const serversMax = 5;
 const idleSessions = "SELECT ID AS id FROM information_schema.PROCESSLIST " +
-  "WHERE COMMAND = 'Sleep' AND USER = SUBSTRING_INDEX(USER(), '@', 1)";
+  "WHERE COMMAND = 'Sleep' AND ID IN (SELECT PROCESSLIST_ID FROM " +
+  "performance_schema.session_account_connect_attrs WHERE ATTR_NAME = 'program_name' " +
+  "AND ATTR_VALUE IN ('xenon', 'xenon-compare', 'xenon-job', 'xenon-verify'))";
 
 export function createRebuildTools(options: RebuildToolsOptions): RebuildTools {
   const { server } = options;
