@@ -127,6 +127,7 @@ async function wrongWrite({ lab, server }: Scene): Promise<void> {
       };
       return connection;
     };
+    // deno-lint-ignore xenon/no-prose-pattern -- this error has no name
     await assert.rejects(undo(lab, server, gtid, { connect }), /shop\.t were read back/);
     assert.equal(faults, 1);
     assert.deepEqual(await server.sql("CHECKSUM TABLE shop.t"), before);
