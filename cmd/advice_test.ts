@@ -88,7 +88,9 @@ Deno.test("status, why, doctor and the dashboard give the same causes", async ()
       assert.ok(isListed || name === "voters_few", `status lacks ${name} of ${node}: ${status}`);
     }
 
-    const { result } = await fake.finish(checkCluster(cluster, { ...context, diagnostics: null }));
+    const { result } = await fake.finish(
+      checkCluster(cluster, { ...context, diagnostics: Promise.resolve(null) }),
+    );
     const found = [...result.findings, ...result.unreachable].map(keyOf);
     for (const cause of causes) {
       assert.ok(found.includes(keyOf(cause)), `doctor lacks ${keyOf(cause)}: ${found}`);

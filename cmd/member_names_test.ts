@@ -41,7 +41,7 @@ for (const [title, nodes] of Object.entries(degradedClusters)) {
     const cluster = createFakeCluster(nodes);
     const { result: gathered } = await cluster.finish(gatherCluster(cluster, 1_500));
     assertNamed(new TopView().page(gathered, { last: null, date: new Date(0), columns: 80 }));
-    const local = { ...contextOf(cluster), diagnostics: null };
+    const local = { ...contextOf(cluster), diagnostics: Promise.resolve(null) };
     const { result } = await cluster.finish(checkCluster(cluster, local));
     const findings = [...result.unreachable, ...result.findings];
     const doctor = shownFindings({ ...result, findings, all: true, columns: null, next: [] });

@@ -63,7 +63,8 @@ Deno.test({
     await t.step("the server of an undo", async () => {
       const variables = await readStartVariables({ mysqld, args: ["--no-defaults"] });
       const work = { path: await newDirectory("undo"), owner };
-      await using server = await startDecoder({ host: { mysqld, variables }, signal }, work);
+      await using decoder = startDecoder({ host: { mysqld, variables }, signal }, work);
+      const server = await decoder.ready;
       assert.equal((await Deno.stat(server.socketPath)).uid, owner.uid);
     });
 
