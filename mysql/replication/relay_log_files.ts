@@ -86,7 +86,6 @@ const calls = {
   fsync: { parameters: ["i32"], result: "i32", nonblocking: true },
   close: { parameters: ["i32"], result: "i32", nonblocking: true },
 } as const;
-let libc: Deno.DynamicLibrary<typeof calls> | undefined;
 const readOnlyClosedOnExec = 0o2000000;
 
 /**
@@ -94,7 +93,9 @@ const readOnlyClosedOnExec = 0o2000000;
  * that call frees up to a gigabyte, and would delay heartbeats.
  */
 async function syncPath(path: string): Promise<void> {
-  const { open, fsync, close } = (libc ??= Deno.dlopen("libc.so.6", calls)).symbols;
+  const library = Deno.dlopen("libc.so.6", calls);
+  using _loaded = { [Symbol.dispose]: () => library.close() };
+  const { open, fsync, close } = library.symbols;
   const handle = await open(new TextEncoder().encode(`${path}\0`), readOnlyClosedOnExec);
   if (handle < 0) {
     // The error number is lost on the other thread, so a second attempt finds the cause.

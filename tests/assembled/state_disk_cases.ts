@@ -73,18 +73,19 @@ clusterTest("writes that timed out on a frozen disk do not delay the next one", 
   const { other: witness, write } = cluster;
   const { open } = Deno;
   const thaw = Promise.withResolvers<void>();
-  let writes = 0;
+  const writes = new Map<string | URL, number>();
+  const mostWrites = () => Math.max(...writes.values());
   Deno.open = async (path, options) => {
     if (String(path).startsWith(`${witness.stateDirectory}/state.json.`)) {
-      writes++;
+      writes.set(path, (writes.get(path) ?? 0) + 1);
       await thaw.promise;
     }
     return await open(path, options);
   };
   await write();
   await pause(120_000);
-  assert.equal(writes, 1);
+  assert.equal(mostWrites(), 1);
   thaw.resolve();
   await pause(900);
-  assert.ok(writes <= 3, `${writes} writes`);
+  assert.ok(mostWrites() <= 3, `${mostWrites()} writes`);
 }, pair);

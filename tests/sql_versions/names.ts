@@ -102,7 +102,7 @@ export const everywhere: ReadonlySet<string> = new Set([
 export const optionsEverywhere: ReadonlySet<string> = new Set(list(`
   datadir enforce_gtid_consistency event_scheduler general_log gtid_mode init_file initialize_insecure
   innodb_buffer_pool_dump_at_shutdown innodb_buffer_pool_size innodb_doublewrite innodb_flush_method
-  innodb_buffer_pool_load_at_startup
+  innodb_buffer_pool_load_at_startup innodb_use_native_aio
   log_error log_slave_updates slave_net_timeout slave_parallel_workers slave_preserve_commit_order
   no_defaults performance_schema pid_file plugin_load_add relay_log secure_file_priv server_id
   skip_log_bin skip_networking skip_slave_start slow_query_log socket super_read_only user
