@@ -6,7 +6,8 @@ import { AutoEnable } from "./auto_enable.ts";
 Deno.test("a node is re-enabled when the time has passed, also after an agent restart", async () => {
   const disk = { text: null as string | null };
   const files = {
-    read: () => Promise.resolve(disk.text),
+    read: (_call: string, path: string) =>
+      Promise.resolve(path === "state.json" ? disk.text : null),
     writeDurably: (_call: string, _path: string, text: string) => {
       disk.text = text;
       return Promise.resolve();

@@ -48,7 +48,8 @@ class Stage {
 
   async start() {
     const files = {
-      read: () => Promise.resolve(this.disk),
+      read: (_call: string, path: string) =>
+        Promise.resolve(path === "state.json" ? this.disk : null),
       writeDurably: (_call: string, _path: string, text: string) => {
         this.disk = text;
         return Promise.resolve();
