@@ -1,8 +1,8 @@
 /**
  * Write downtime of switchovers under the README's writers, in turns with release 0.9.0. Then this
- * build switches over with each of four faults: the other replica receives slowly, arping starts
- * 120 ms late, the successor's login cache is empty, and a scheduled event has run. With the last, the
- * writers connect for each write. Needs root and an idle machine.
+ * build switches over with each of five faults: the other replica receives slowly, arping starts 120
+ * ms late, the successor has just crashed and returned, its login cache is empty, and a scheduled
+ * event has run. With the last, the writers connect for each write. Needs root and an idle machine.
  *
  * Options: [--runs 40] [--fault-runs 10] [--with gigabytes,tables,readsPerSecond,connections]
  *          [--compare-faults] [--logs DIRECTORY] [--starts N [--idle-minutes 15]]
@@ -73,6 +73,11 @@ const faults: Readonly<Record<string, Fault>> = {
   async "Late arping"({ lateFile, undo }) {
     await Deno.writeTextFile(lateFile, "");
     undo.defer(() => Deno.remove(lateFile));
+  },
+  async "Restarted successor"({ system, target }) {
+    await target.kill();
+    await target.startAgent();
+    await system.heal();
   },
   // An application that uses only the primary has never logged in to the successor.
   async [coldLogins]({ system: { login }, primary }) {

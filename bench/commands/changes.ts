@@ -72,7 +72,6 @@ export const security: Group = async ({ cluster, timer, replica, name }) => {
   await timer.command(replica, "invite 127.0.0.9");
   await timer.command(replica, "tls disable");
   await timer.command(replica, "mysql rotate replication");
-  await timer.command(replica, "mysql rotate agent");
   await timer.command(replica, "secret rotate");
 };
 

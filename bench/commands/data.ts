@@ -71,15 +71,16 @@ export const rebuilds: Group = async ({ cluster, timer, primary, replica, other 
 /** An empty transaction makes the replica errant. */
 export const errant: Group = async ({ cluster, timer, primary, replica }) => {
   for (const line of ["errant accept", "errant rebuild"]) {
+    const gtid = `${crypto.randomUUID()}:1`;
     await replica.sql(
       "SET GLOBAL super_read_only = OFF",
-      `SET gtid_next = '${crypto.randomUUID()}:1'`,
+      `SET gtid_next = '${gtid}'`,
       "BEGIN",
       "COMMIT",
       "SET gtid_next = AUTOMATIC",
       "SET GLOBAL super_read_only = ON",
     );
-    await replica.waitForStatus(({ unfit }) => unfit);
+    await replica.waitForLog(RegExp(gtid));
     await timer.command(primary, line, { args: [replica.id] });
     await cluster.waitHealthy();
   }
