@@ -124,14 +124,9 @@ Deno.test("a release keeps the enabled events of a replica from running", async 
   const { primary } = existing;
   const replica = existing.db(1);
   await adopt(existing);
-  // Nothing stops an event in the moment before super_read_only takes effect at a start; see
-  // "Events at startup" in the manual. This one writes only after a statement that a restart reverts.
-  const started = "SET GLOBAL max_error_count = 999";
-  for (const node of [primary, replica]) await node.sql(started);
   await primary.sql(
     "CREATE TABLE shop.ticks (id SERIAL PRIMARY KEY)",
-    "CREATE EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO " +
-      "IF @@GLOBAL.max_error_count = 999 THEN INSERT INTO shop.ticks VALUES (); END IF",
+    "CREATE EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.ticks VALUES ()",
   );
   await waitFor(async () => (await replica.sql("SHOW EVENTS FROM shop")).length > 0);
   // A copy or a former primary has the event in this state.
@@ -151,7 +146,6 @@ Deno.test("a release keeps the enabled events of a replica from running", async 
   assert.match(output, /super_read_only stays on/);
   await existing.stopAgents([replica]);
   await existing.restartServer(replica);
-  await replica.sql(started);
   assertSafe((await replicationOf(replica)).superReadOnly, "Events can write after a restart");
   const ticks = async (node: ClusterNode) => (await node.sql("SELECT id FROM shop.ticks")).length;
   const wanted = await ticks(primary) + 3;
