@@ -7,6 +7,7 @@ import { versionOf } from "../../../mysql/server/server.ts";
 import { cloneLibrary } from "../../../mysql/server/server_directories.ts";
 import { readOnlyStartOptions } from "../../../mysql/server/start_options.ts";
 import { realDirectories } from "../../files/real_directories.ts";
+import { syncDirectory } from "../../files/trees.ts";
 import { withoutDirectories } from "../fixed_settings.ts";
 import type { Owner } from "../../files/directories.ts";
 import type { Isolation } from "../../temporary/isolation.ts";
@@ -162,8 +163,7 @@ export class ScratchTemplate {
       await realDirectories.make(unfinished, this.#options.owner);
       if (!await copied(data, `${unfinished}/${await this.#name()}`)) return;
       // After a power loss, mysqld could hang on an incomplete file instead of failing.
-      const sync = ["find", unfinished, "-exec", "sync", "--", "{}", "+"];
-      if (!succeeded(await run(sync, { deadlineMs: copyMs }))) return;
+      await syncDirectory(unfinished, { deep: true });
       await this.forget();
       await Deno.rename(unfinished, this.#directory);
     } catch {
