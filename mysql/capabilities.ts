@@ -67,6 +67,7 @@ const spans = {
   // Variables and options.
   "variables with replica and source": { from: "8.0.26", source: notes("8.0.26") },
   "the variable skip_slave_start": { from: "8.0.24", source: notes("8.0.24") },
+  "event_scheduler is ON by default": { from: "8.0.11", source: notes("8.0.3") },
   "ordered parallel apply by default": {
     from: "8.0.27",
     source: `${notes("8.0.27")}, default of replica_parallel_type`,

@@ -47,6 +47,7 @@ import { throttleCommits } from "./plans/plan_throttle.ts";
 import type { Statement } from "./plans/plan.ts";
 import { persistReadOnly } from "./plans/plan_prepare.ts";
 import { rollbackRefusal } from "./plans/plan_promote.ts";
+import { DeferredScheduler } from "./operations/deferred_scheduler.ts";
 import { ReplicaEvents } from "./operations/replica_events.ts";
 import { EventScheduler } from "./operations/event_scheduler.ts";
 import { runPromotion } from "./operations/promote.ts";
@@ -99,6 +100,7 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly #maintenance: ReplicaMaintenance;
   readonly #events: EventScheduler;
   readonly #replicaEvents: ReplicaEvents;
+  readonly #deferredScheduler: DeferredScheduler;
   readonly #schedulerResume: SchedulerResume;
   readonly #executor: Executor;
   readonly #pendingLogins = new PendingLoginCheck(
@@ -131,6 +133,7 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#maintenance = new ReplicaMaintenance(settings, this.#sessions);
     this.#events = new EventScheduler(settings, this.#executor.schedulerPause);
     this.#replicaEvents = new ReplicaEvents(this.#executor);
+    this.#deferredScheduler = new DeferredScheduler(settings);
     this.#schedulerResume = new SchedulerResume(this.#executor);
     this.logins = new Logins(own);
     const parts: CloneDonorParts = {
@@ -265,6 +268,9 @@ export class MysqlDatabase implements AsyncDisposable {
       const work = await this.#sessions.get("work", statementMs);
       const run = () => this.#executor.readFacts("work", statementMs);
       const poll = () => runner.guarded(work, { what: "read the server status", run });
+      // An election can precede the preparation of a server that has just started.
+      const { lastFacts } = this.#executor;
+      if (lastFacts !== null) await this.#deferredScheduler.start(runner, lastFacts);
       await runPromotion({
         ...request,
         runner,
@@ -480,7 +486,12 @@ export class MysqlDatabase implements AsyncDisposable {
     await this.#sessions.open();
     await this.#executor.change("prepare", {}, async (runner) => {
       await killOtherAgents(this.#sessions, this.#settings.statementMs);
-      if (leads) return await runner.run(persistReadOnly(await this.#executor.readFacts("work")));
+      const facts = await this.#executor.readFacts("work");
+      if (leads) {
+        this.#deferredScheduler.skip(facts);
+        return await runner.run(persistReadOnly(facts));
+      }
+      await this.#deferredScheduler.start(runner, facts);
       await this.temporaryAccounts.sweep(runner);
       await runPreparation(this.#executor, runner);
       this.#replica.prepared();

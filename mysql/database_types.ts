@@ -41,6 +41,8 @@ export interface DatabaseSettings extends SessionSettings {
   readonly outsiders?: OutsiderRules;
   /** The value of an option in the option files as they are now; undefined if they lack it. */
   readonly writtenOption?: (name: string) => string | null | undefined;
+  /** Whether the operator's options turn the event scheduler on. */
+  readonly startsScheduler?: () => boolean;
   /** Called with the duration of each statement. */
   readonly timing?: (what: string, ms: number) => void;
 }

@@ -141,6 +141,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/cluster/members/config_fingerprint.ts",
   "agent/features/cluster/members/fetcher.ts",
   "agent/features/cluster/members/log_transfer.ts",
+  "agent/features/cluster/release/events.ts",
   "agent/features/cluster/release/release.ts",
   "agent/features/cluster/watcher/fence_without_agent.ts",
   "agent/features/cluster/watcher/shell.ts",

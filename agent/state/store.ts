@@ -219,7 +219,6 @@ export class Store {
   readonly #files: Files;
   readonly #path: string;
   #stored: Stored;
-  #merging: Promise<void> | null = null;
   /** The file on disk. Null until this process has written it, during a write, and after a failed one. */
   #written: WrittenState | null = null;
   #writes = 0;
@@ -251,7 +250,7 @@ export class Store {
       }
       case "intact": {
         const records = decodeRecords(await files.read("openRecords", recordsPath(path)));
-        if (records === "damaged") throw unreadable(recordsPath(path), "it is damaged");
+        if (records === "damaged") throw damagedRecords(recordsPath(path));
         const written = { durable: decoded.stored.durable, checksum: checksumOf(text ?? "") };
         const durable = applyRecords(written, records);
         const store = new Store(files, path, { ...decoded.stored, durable });
@@ -282,12 +281,6 @@ export class Store {
     await this.#write();
   }
 
-  /** Like `saveDurable`, but calls during a slow write share the next one instead of queuing. */
-  saveMerged(durable: Durable): Promise<void> {
-    this.#stored = { ...this.#stored, durable };
-    return this.#merging ??= this.#writeUntilCurrent();
-  }
-
   /** Like `saveDurable` for one record. If that has only grown, the state file is not written again. */
   async saveRecord(key: RecordKey, record: Position): Promise<void> {
     const durable = { ...this.#stored.durable, [key]: record };
@@ -305,17 +298,6 @@ export class Store {
   async remember(change: Partial<NodeMemory>): Promise<void> {
     this.#stored = { ...this.#stored, memory: { ...this.#stored.memory, ...change } };
     await this.#write();
-  }
-
-  async #writeUntilCurrent(): Promise<void> {
-    try {
-      for (let written = null; written !== this.#stored;) {
-        written = this.#stored;
-        await this.#write();
-      }
-    } finally {
-      this.#merging = null;
-    }
   }
 
   async #write(): Promise<void> {
@@ -337,5 +319,14 @@ function unreadable(path: string, reason: string): Error {
       "recreated automatically. Do not restore an older copy, which may lack a " +
       'vote. Move the file away, start the agent, and run "xenon join --replace" with this ' +
       "host's address",
+  );
+}
+
+/** A primary reports all that the file held, and the state file has the votes. */
+function damagedRecords(path: string): Error {
+  return new Error(
+    `Cannot use "${path}": it is damaged. It holds the latest commits that this node knows of, so ` +
+      "that a member which lacks them is not promoted. Delete this file, but not the state file. " +
+      'Then start the agent, if possible only when "xenon status" on another member shows a primary',
   );
 }

@@ -77,20 +77,6 @@ Deno.test("a state file of the first release has no restart risks and no relay l
   assert.deepEqual(again.current.durable.bootstrap, bootstrap);
 });
 
-Deno.test("saveMerged() writes only the first and the last of many states", async () => {
-  const files = memoryFiles();
-  let writes = 0;
-  const writeDurably: Files["writeDurably"] = (...args) => {
-    writes++;
-    return files.writeDurably(...args);
-  };
-  const store = await Store.open({ ...files, writeDurably }, path, { member: "m" });
-  writes = 0;
-  await Promise.all([1, 2, 3, 4].map((term) => store.saveMerged({ ...freshDurable("m"), term })));
-  const again = await Store.open(files, path, { member: "other" });
-  assert.deepEqual([writes, again.current.durable.term], [2, 4]);
-});
-
 Deno.test("a file of any version is read with its record, and written as version 3", async () => {
   const id = "a:1" as NodeId;
   const reduced = { leader: id, term: 1, k: 0, servers: [id], since: 0 };
@@ -173,9 +159,16 @@ Deno.test("the state file is never more than 600 records behind", async () => {
   assert.equal(lengths.findIndex((length) => length > manyUuids.length), 600);
 });
 
-Deno.test("a damaged file of records stops the agent, like a damaged state file", async () => {
+Deno.test("a damaged file of records stops the agent, and its removal keeps the state file", async () => {
   const { files, store, reopened } = await storeWithRecord();
   await store.saveRecord("committed", recordUpTo(5));
   await files.writeDurably("test", `${path}.records`, "{");
-  await assert.rejects(reopened(), /Cannot use state file "\/meta\/state\.json\.records"/);
+  await assert.rejects(
+    reopened(),
+    /"\/meta\/state\.json\.records": it is damaged.*Delete this file/,
+  );
+  const read: Files["read"] = (call, name) =>
+    name === path ? files.read(call, name) : Promise.resolve(null);
+  const { durable } = (await Store.open({ ...files, read }, path, { member: "other" })).current;
+  assert.deepEqual([durable.member, durable.committed], ["m", recordUpTo(2)]);
 });

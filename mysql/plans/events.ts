@@ -89,10 +89,6 @@ export const schedulerSourceQuery = "SELECT UNIX_TIMESTAMP() AS now, " +
 export const enabledEventsQuery = "SELECT 1 FROM information_schema.EVENTS " +
   "WHERE @@GLOBAL.event_scheduler = 'ON' AND STATUS = 'ENABLED' LIMIT 1";
 
-/** Has a row if an event is enabled, whatever the state of the scheduler. */
-export const anyEnabledEventQuery =
-  "SELECT 1 FROM information_schema.EVENTS WHERE STATUS = 'ENABLED' LIMIT 1";
-
 /** The server's time zone tables may be empty. */
 const isOver = "COALESCE(CONVERT_TZ(EXECUTE_AT, TIME_ZONE, '+00:00') <= UTC_TIMESTAMP(), " +
   "EXECUTE_AT IS NOT NULL)";
@@ -117,9 +113,11 @@ const selectEvents = "SELECT EVENT_SCHEMA AS event_schema, EVENT_NAME AS name, "
 
 export const eventsQuery = `${selectEvents} ORDER BY EVENT_SCHEMA, EVENT_NAME`;
 
-/** The rows of `eventsQuery` for the enabled one-time events. */
-export const pendingEventsQuery =
-  `${selectEvents} WHERE STATUS = 'ENABLED' AND EXECUTE_AT IS NOT NULL`;
+/** The rows of `eventsQuery` for the enabled events, whatever the state of the scheduler. */
+export const allEnabledEventsQuery = `${selectEvents} WHERE STATUS = 'ENABLED'`;
+
+/** The one-time events among those. */
+export const pendingEventsQuery = `${allEnabledEventsQuery} AND EXECUTE_AT IS NOT NULL`;
 
 /** Reads the rows of `eventsQuery`. */
 export function readEvents(rows: unknown): readonly EventRow[] {
@@ -246,8 +244,16 @@ export function markDoubtful(
     event.state === "on"
       ? event.over
       : event.state === "off" && (event.over ? overdue : on).has(quoteTable(event));
+  return markReplicated(events.filter(isDoubtful), version);
+}
+
+/** Gives events the state that replication gives them, in which no scheduler runs them. */
+export function markReplicated(
+  events: readonly EventRow[],
+  version: Version,
+): readonly Statement[] {
   const change = `DISABLE ON ${has(version, "DISABLE ON REPLICA") ? "REPLICA" : "SLAVE"}`;
-  return events.filter(isPlain).filter(isDoubtful).flatMap((event) => alter(event, change));
+  return events.filter(isPlain).flatMap((event) => alter(event, change));
 }
 
 /** Keeps the event's character set, unless the server would then misread its name. */

@@ -6,6 +6,7 @@ import { changeSource, type Dialect, dialectOf } from "../sql/dialect.ts";
 import { semiSyncTimeoutMs } from "./primary_settings.ts";
 import { type AccountRow, createAccounts, isUsable } from "../accounts/replication_account.ts";
 import type { ReplicationState, SemiSyncReplicaState } from "../replication/state.ts";
+import { has } from "../capabilities.ts";
 import { flagOf } from "../sql/rows.ts";
 import { quoteAccount } from "../sql/quote.ts";
 import {
@@ -25,7 +26,7 @@ export interface ReleaseFacts {
   readonly accounts: readonly AccountRow[];
   /** The applier is in a long transaction, for which turning super_read_only back on would wait. */
   readonly applierBusy?: boolean;
-  /** A replica has enabled events, as a former primary or a copy does. Only super_read_only stops them. */
+  /** A replica has enabled events that could not be disabled. Only super_read_only stops them. */
   readonly hasEnabledEvents?: boolean;
 }
 
@@ -159,12 +160,18 @@ function restoreReadOnly(facts: ReleaseFacts): readonly ServerChange[] {
   ];
 }
 
-/** It applies whether or not the scheduler runs now, because a restart can turn that on. */
 function keepSuperReadOnly({ state, startup }: ReleaseFacts): readonly ServerChange[] {
   return [
     ...state.superReadOnly ? [] : [sqlChange("SET GLOBAL super_read_only = ON")],
     ...unpersist(startup, ["read_only"]),
     ...keepAfterRestart(startup, { names: ["super_read_only"], value: "ON", fallback: "OFF" }),
+    // A persisted OFF would come too late: mysqld starts the scheduler before it applies either.
+    ...unpersist(startup, ["event_scheduler"]),
+    ...keepAfterRestart({ ...startup, persisted: null }, {
+      names: ["event_scheduler"],
+      value: "OFF",
+      fallback: has(startup.version, "event_scheduler is ON by default") ? "ON" : "OFF",
+    }),
     eventsStopped,
   ];
 }

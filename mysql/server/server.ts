@@ -28,6 +28,7 @@ import {
   usualSocket,
 } from "./server_location.ts";
 import { type ServerVariables, writtenDirectories } from "./server_variables.ts";
+import { deferralOption, startsScheduler } from "./scheduler_start.ts";
 import { readOnlyStartOptions } from "./start_options.ts";
 import {
   argumentsOf,
@@ -298,10 +299,13 @@ export class MysqlServer {
     const paths = await writtenPaths(settings);
     const socket = paths.socket ?? await usualSocket(settings.mysqld);
     makeDirectories({ ...paths, socket, errorLog });
+    const args = ownArguments(settings);
+    const { options } = readWritten(args, `${version.major}.${version.minor}`);
     const pid = await startDetached([
       settings.mysqld,
-      ...ownArguments(settings),
-      ...closed ? readOnlyStartOptions(version, namedLibraries(ownArguments(settings))) : [],
+      ...args,
+      ...closed ? readOnlyStartOptions(version, namedLibraries(args)) : [],
+      ...closed && startsScheduler(options, version) ? [`--${deferralOption}`] : [],
     ], { outputFile: errorLog });
     const process = livingProcess(pid);
     if (process === null) {

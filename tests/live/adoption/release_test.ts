@@ -119,7 +119,7 @@ for (const series of ["8.4", "8.0", "5.7"] as const) {
   );
 }
 
-Deno.test("a release keeps the enabled events of a replica from running", async () => {
+Deno.test("a release disables the enabled events of a replica", async () => {
   await using existing = await ExistingTopology.open();
   const { primary } = existing;
   const replica = existing.db(1);
@@ -142,14 +142,17 @@ Deno.test("a release keeps the enabled events of a replica from running", async 
   await existing.cluster.waitHealthy();
 
   const output = await primary.xenonOk("cluster", "release");
-  assertSafe((await replicationOf(replica)).superReadOnly, "Events can write on the replica");
-  assert.match(output, /super_read_only stays on/);
+  const enabled = "SELECT 1 FROM information_schema.EVENTS WHERE STATUS = 'ENABLED'";
+  assertSafe((await replica.sql(enabled)).length === 0, "Events can write on the replica");
+  assert.match(output, /disable the event `shop`.`tick`/);
+  assert.deepEqual(await replica.sql("SELECT @@event_scheduler AS value"), [{ value: "ON" }]);
   await existing.stopAgents([replica]);
   await existing.restartServer(replica);
-  assertSafe((await replicationOf(replica)).superReadOnly, "Events can write after a restart");
   const ticks = async (node: ClusterNode) => (await node.sql("SELECT id FROM shop.ticks")).length;
   const wanted = await ticks(primary) + 3;
   await waitFor(async () => await ticks(replica) >= wanted);
+  const own = "SELECT 1 FROM DUAL WHERE INSTR(@@GLOBAL.gtid_executed, @@server_uuid)";
+  assertSafe((await replica.sql(own)).length === 0, "The event has written on the replica");
   await assertRoles(existing, "repl_plain");
 });
 

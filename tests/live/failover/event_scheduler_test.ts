@@ -4,6 +4,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { advised, writeOnReplica } from "../remedies/steps.ts";
+import { schedulerOf } from "../support/scheduler.ts";
 import { switchOverTo } from "../support/switchover.ts";
 
 Deno.test("events run on each primary if only the first had a scheduler", async (test) => {
@@ -140,10 +141,6 @@ async function delayEvent(cluster: Cluster): Promise<void> {
   await primary.xenonOk("cluster", "read-write");
   await cluster.waitFor(async () => (await primary.sql("TABLE shop.paid")).length === 2);
   await primary.sql("ALTER EVENT shop.e ENABLE", "DO SLEEP(6)");
-}
-
-async function schedulerOf(node: ClusterNode): Promise<unknown> {
-  return (await node.sql("SELECT @@event_scheduler AS value"))[0]?.value;
 }
 
 async function awaitRecord(cluster: Cluster, node: ClusterNode, value: string): Promise<void> {

@@ -1,7 +1,6 @@
 /** Starts of MySQL 5.7, which cannot persist super_read_only and runs overdue events before it applies. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
-import { readIfPossible } from "../../../lib/files.ts";
 import { startDetached } from "../../../lib/process.ts";
 import { signalServer } from "../../../mysql/server/server.ts";
 import { livingProcess } from "../../../mysql/server/server_process.ts";
@@ -10,6 +9,7 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { assertSafe } from "../../../sandbox/safety.ts";
 import { killSandbox } from "../../../sandbox/sandbox.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { includeDirectory, schedulerOf } from "../support/scheduler.ts";
 import { testWithSeries } from "../support/series.ts";
 
 await testWithSeries("starts of MySQL 5.7", { series: ["5.7"] }, async (test, [mysqld = ""]) => {
@@ -18,7 +18,9 @@ await testWithSeries("starts of MySQL 5.7", { series: ["5.7"] }, async (test, [m
   const steps = {
     "a server that mysqld_safe would restart writable is not added": admission,
     "the agent adds super_read_only to a member's options": memberOptions,
-    "an event that runs at a start stays on that member, which serves no readers": eventAtStart,
+    "no event runs at a start by the agent": () => eventAtStart(cluster, false),
+    "no event runs at a start by an operator": () => eventAtStart(cluster, true),
+    "a restarted agent does not start a scheduler that an operator has stopped": stoppedScheduler,
   };
   for (const [name, step] of Object.entries(steps)) {
     if (!await test.step(name, () => step(cluster))) return;
@@ -62,11 +64,9 @@ async function admission(cluster: Cluster): Promise<void> {
 
 async function memberOptions(cluster: Cluster): Promise<void> {
   const { primary } = await cluster.roles();
-  const { mysqld, myCnfPath, errorLog, directory } = primary.sandbox;
+  const { mysqld, myCnfPath, errorLog } = primary.sandbox;
   removeOption(primary);
-  Deno.mkdirSync(`${directory}/conf.d`);
-  Deno.writeTextFileSync(myCnfPath, `!includedir ${directory}/conf.d\n`, { append: true });
-  await cluster.waitFor(() => readIfPossible(`${directory}/conf.d/zz-xenon.cnf`));
+  await includeDirectory(primary);
   assert.equal(await cluster.waitHealthy(), primary);
   await primary.kill();
   await startDetached([mysqld, `--defaults-file=${myCnfPath}`], { outputFile: errorLog });
@@ -76,34 +76,43 @@ async function memberOptions(cluster: Cluster): Promise<void> {
   await cluster.waitHealthy();
 }
 
-async function eventAtStart(cluster: Cluster): Promise<void> {
-  const { primary: former } = await cluster.roles();
+async function eventAtStart(cluster: Cluster, byHand: boolean): Promise<void> {
+  const former = await cluster.waitHealthy();
+  const { mysqld, myCnfPath, errorLog } = former.sandbox;
+  const name = byHand ? "by_hand" : "by_agent";
+  if (byHand) await includeDirectory(former);
   await former.sql(
     "SET GLOBAL event_scheduler = OFF",
-    "CREATE EVENT shop.once ON SCHEDULE AT NOW() + INTERVAL 2 SECOND ON COMPLETION PRESERVE " +
+    `CREATE EVENT shop.${name} ON SCHEDULE AT NOW() + INTERVAL 2 SECOND ON COMPLETION PRESERVE ` +
       "DO INSERT shop.t VALUES (2)",
   );
   for (const node of cluster.nodes) assert.ok(await node.catchUp(await former.executed()));
   await former.kill();
   const next = await cluster.waitForPrimary({ except: former });
-  const overdue = "SELECT 1 FROM information_schema.EVENTS WHERE EXECUTE_AT < NOW()";
+  const overdue = "SELECT 1 FROM information_schema.EVENTS " +
+    `WHERE EVENT_NAME = '${name}' AND EXECUTE_AT < NOW()`;
   await cluster.waitFor(async () => (await next.sql(overdue)).length > 0);
+  if (byHand) {
+    await startDetached([mysqld, `--defaults-file=${myCnfPath}`], { outputFile: errorLog });
+    await former.waitForServer();
+    assert.equal(await schedulerOf(former), "OFF");
+  }
   await former.startAgent();
   await former.waitUntilReady();
   await next.sql("INSERT shop.t VALUES (3)");
-  const ran = async (node: ClusterNode) =>
-    (await node.sql("SELECT 1 FROM shop.t WHERE n = 2")).length > 0;
-  // It is a race within mysqld, which the event usually wins.
-  if (!await ran(former)) return;
-  await former.waitForStatus(({ role, troubles }) =>
-    role === "INVALID" || troubles.some(({ name }) => name.startsWith("errant"))
-  );
-  for (const path of ["replica", "reader", "primary"]) {
-    const response = await fetch(`http://${former.id}/${path}`);
-    await response.body?.cancel();
-    assertSafe(response.status === 503, `/${path} returns ${response.status}`);
+  const rows = await former.sql("SELECT 1 FROM shop.t WHERE n = 2");
+  assertSafe(rows.length === 0, "the event has run on the former primary");
+  await cluster.waitHealthy();
+  assert.equal(await schedulerOf(former), "ON");
+}
+
+async function stoppedScheduler(cluster: Cluster): Promise<void> {
+  await cluster.waitHealthy();
+  for (const node of cluster.nodes) {
+    await node.sql("SET GLOBAL event_scheduler = OFF");
+    await node.stopAgent("SIGKILL");
+    await node.startAgent();
+    await cluster.waitHealthy();
   }
-  for (const node of cluster.nodes.filter((node) => node !== former)) {
-    assertSafe(!await ran(node), `the event's row has reached ${node.id}`);
-  }
+  for (const node of cluster.nodes) assert.equal(await schedulerOf(node), "OFF");
 }

@@ -169,9 +169,9 @@ export class Interpreter {
   }
 
   #persist({ durable, background }: Effect & { kind: "persist" }): Promise<void> | void {
-    const { store } = this.#options;
-    if (!background) return store.saveDurable(durable);
-    store.saveMerged(durable).catch((error: Error) => this.#writeError = error);
+    const saved = this.#options.store.saveDurable(durable);
+    if (!background) return saved;
+    saved.catch((error: Error) => this.#writeError = error);
   }
 
   async #send({ to, message }: Effect & { kind: "send" }): Promise<void> {

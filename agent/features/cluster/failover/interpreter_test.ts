@@ -71,7 +71,7 @@ class Stage {
     errants: { demandSeen: () => {}, promoting: async () => {}, promoted: async () => {} },
     store: {
       current: { durable: { membership: null }, memory: { errant: "" } },
-      saveMerged: () => Promise.reject(new Error("The disk is full")),
+      saveDurable: () => Promise.reject(new Error("The disk is full")),
     },
     database: {
       fence: async (ms: number) => {

@@ -13,8 +13,6 @@ import {
   allAccountsQuery,
   isReplicationAccount,
 } from "../../../../mysql/accounts/replication_account.ts";
-import { listEvents } from "../../../../mysql/operations/scheduler_pause.ts";
-import { anyEnabledEventQuery } from "../../../../mysql/plans/events.ts";
 import { findLongTransactions } from "../../../../mysql/replication/busy_applier.ts";
 import {
   readReplicationState,
@@ -28,6 +26,8 @@ import type { Config } from "../../../config/config_shape.ts";
 import { copyAccount } from "../../data/copies/clone_donor.ts";
 import { readServerLocation } from "../../mysql/server/server.ts";
 import { ServerSession } from "../../mysql/server/server_changes.ts";
+import { setSchedulerLine } from "../../mysql/server/scheduler_line.ts";
+import { disableEvents } from "./events.ts";
 import type { Context } from "../../context.ts";
 import { pollFor } from "../../../../lib/real_clock.ts";
 
@@ -80,10 +80,10 @@ export function runReleaseStep(
       );
     }
     const applierBusy = step === "replica" && await findLongTransactions(session.query) !== null;
-    const hasEnabledEvents = step === "replica" &&
-      (await listEvents(session.query, anyEnabledEventQuery)).length > 0;
+    const events = step === "replica" ? await disableEvents(config, { dryRun, applierBusy }) : null;
+    if (!dryRun) await setSchedulerLine(config, (await session.read()).startup.version, false);
     const report = await session.apply((read) => {
-      const facts = { ...read, accounts, applierBusy, hasEnabledEvents };
+      const facts = { ...read, accounts, applierBusy, hasEnabledEvents: events?.remain ?? false };
       if (step === "primary") return releasePrimary(facts, goal);
       if (step === "replica") return releaseReplica(facts, goal);
       // In a dry run the members still use their own accounts.
@@ -92,7 +92,10 @@ export function runReleaseStep(
     }, { dryRun });
     if (step === "replica" && !dryRun) await untilReceiving(session);
     if (step === "cleanup") return report;
-    return { ...report, manual: [...report.manual, ...await hostAdvice(config)] };
+    return {
+      changes: [...events?.changes ?? [], ...report.changes],
+      manual: [...report.manual, ...await hostAdvice(config)],
+    };
   });
 }
 

@@ -1,5 +1,6 @@
 /** Compares the option files with those that the running server read. Names have dashes. */
 import type { ServerOptions } from "../../../../mysql/server/option_files.ts";
+import { deferralOption } from "../../../../mysql/server/scheduler_start.ts";
 import { isReserved } from "../../../../mysql/sql/sysvars.ts";
 import { sha256 } from "../../../credentials/hashes.ts";
 import { isSameValue } from "../../../diagnosis/checks/variables.ts";
@@ -33,7 +34,7 @@ export function changedOptions(started: OptionHashes, written: ServerOptions): r
   const hashes = hashOptions(written);
   return Object.keys({ ...started, ...hashes }).filter((name) =>
     started[name] !== hashes[name] && !isReserved(variableOf(name)) &&
-    !/^skip-(replica|slave)-start$/.test(name)
+    !/^skip-(replica|slave)-start$/.test(name) && name !== deferralOption
   );
 }
 

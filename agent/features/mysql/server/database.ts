@@ -70,6 +70,7 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
       replicationUser: replication.user,
     }),
     writtenOption: (name) => node()?.writtenOption?.(name),
+    startsScheduler: () => node()?.startsScheduler ?? false,
     threads: new ReplicationThreads(threadMemory(options)),
     replication: {
       user: replication.user,

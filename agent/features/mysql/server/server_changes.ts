@@ -14,7 +14,6 @@ import { setLogBin } from "../../../../mysql/sql/binary_logging.ts";
 import { flag, text } from "../../../../mysql/sql/rows.ts";
 import {
   type OptionFiles,
-  ownFileText,
   readOptionFiles,
   readOwnLines,
 } from "../../../../mysql/server/option_files.ts";
@@ -24,7 +23,8 @@ import type { ChangeReport } from "../../../schemas/release.ts";
 import type { Config } from "../../../config/config_shape.ts";
 import { chooseRunning, readServerLocation } from "./server.ts";
 import { connectAsAgent } from "./database.ts";
-import { unlessMissingSync, writeAtomically } from "../../../../lib/files.ts";
+import { writeOwnFile } from "./own_file.ts";
+import { unlessMissingSync } from "../../../../lib/files.ts";
 import { guardRelayLog } from "../../../../mysql/replication/relay_log_guard.ts";
 import { refusing } from "../../../transport/rpc/serve.ts";
 import { readOptionFile } from "../../../../mysql/server/server_location.ts";
@@ -36,8 +36,6 @@ const statementMs = 20_000;
  * those of packages and operators.
  */
 export const ownName = "zz-xenon.cnf";
-/** MySQL reads it as its own user, and ignores a file that others may write. */
-const optionMode = 0o644;
 
 /** One session on the local server. */
 export class ServerSession {
@@ -184,18 +182,4 @@ function readText(path: string): string | null {
 
 function namesIn(directory: string): readonly string[] | null {
   return unlessMissingSync(() => Array.from(Deno.readDirSync(directory), ({ name }) => name));
-}
-
-/** False if the agent may not write there; the lines are then left to the operator. */
-export async function writeOwnFile(
-  path: string,
-  lines: readonly { readonly name: string; readonly value: string }[],
-): Promise<boolean> {
-  try {
-    const content = ownFileText(readOwnLines(readText(path) ?? "") ?? [], lines);
-    await writeAtomically(path, content, { mode: optionMode });
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -1,11 +1,10 @@
 /** Validates, sets and stores one variable on the local server. */
 import { totalmem } from "node:os";
-import { replaceInPlace, unlessMissing, writeAtomically } from "../../../../lib/files.ts";
+import { replaceInPlace, unlessMissing } from "../../../../lib/files.ts";
 import { run, succeeded } from "../../../../lib/process.ts";
 import { lastingValue } from "../../../../mysql/buffer_pool/temporary_variables.ts";
 import { has } from "../../../../mysql/capabilities.ts";
 import { DatabaseError } from "../../../../mysql/client/client_error.ts";
-import { ownFileText, readOwnLines } from "../../../../mysql/server/option_files.ts";
 import { versionOf } from "../../../../mysql/server/server.ts";
 import { readHelpVariables } from "../../../../mysql/server/server_variables.ts";
 import {
@@ -20,6 +19,7 @@ import type { AppliedVariable } from "../../../schemas/settings.ts";
 import { isSameValue } from "../../../diagnosis/checks/variables.ts";
 import type { AgentContext } from "../../context.ts";
 import { readGlobals } from "../restart/pending.ts";
+import { changeOwnFile, ownLines } from "../server/own_file.ts";
 import { readFiles, type ServerSession } from "../server/server_changes.ts";
 
 const readOnlyVariable = 1238;
@@ -167,16 +167,7 @@ export async function storeOffline(
   await replaceInPlace(path, JSON.stringify(edited));
 }
 
-async function ownLines(path: string | null) {
-  return readOwnLines(path && await unlessMissing(Deno.readTextFile(path)) || "") ?? [];
-}
-
 async function writeOwnLine(path: string | null, variable: string, value: string | null) {
-  if (path === null) return;
   const lines = optionLines(variable, value || '""');
-  const others = (await ownLines(path)).filter((old) =>
-    !lines.some(({ name }) => name === old.name)
-  );
-  const text = ownFileText(others, value === null ? [] : lines);
-  await writeAtomically(path, text, { mode: 0o644 });
+  if (path !== null) await changeOwnFile(path, { [value === null ? "removed" : "added"]: lines });
 }

@@ -7,7 +7,7 @@
  */
 import { persistedSettings } from "../../../../backup/files/first_start.ts";
 import { atMost } from "../../../../lib/clock.ts";
-import { mayExist, readIfPossible, unlessMissing, writeAtomically } from "../../../../lib/files.ts";
+import { mayExist, unlessMissing, writeAtomically } from "../../../../lib/files.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
 import { serialQueue } from "../../../../lib/serial_queue.ts";
 import { messageOf } from "../../../../lib/text.ts";
@@ -23,6 +23,10 @@ import {
   readOnlyOffWins,
 } from "../../../../mysql/server/next_start.ts";
 import { readSupervisors } from "../../../../mysql/server/running_servers.ts";
+import {
+  schedulerPrecedesReadOnly,
+  startsScheduler,
+} from "../../../../mysql/server/scheduler_start.ts";
 import { versionOf } from "../../../../mysql/server/server.ts";
 import type { Version } from "../../../../mysql/version.ts";
 import { isManaged } from "../../../../raft/model/state.ts";
@@ -40,9 +44,10 @@ import {
 import { type Start, type StartFacts, StartFiles } from "./start_files.ts";
 import { accessSync, constants } from "node:fs";
 import { dirname } from "node:path";
-import { readOwnLines } from "../../../../mysql/server/option_files.ts";
 import type { Config } from "../../../config/config_shape.ts";
-import { readFiles, writeOwnFile } from "../server/server_changes.ts";
+import { ownLines, writeOwnFile } from "../server/own_file.ts";
+import { readFiles } from "../server/server_changes.ts";
+import { setSchedulerLine } from "../server/scheduler_line.ts";
 
 type Options = Pick<
   Context,
@@ -81,6 +86,8 @@ export class SafeStart {
   #tried: { facts: StartFacts; at: number; failure: Finding | null } | null = null;
   /** The files for which the options were last completed. */
   #completed: StartFacts | null = null;
+  /** Whether the options may still defer the event scheduler of a server that has left its cluster. */
+  #mayDefer = true;
   /** Whether the agent's entries have been seen, so that their absence is an operator's change. */
   #wasSafe = false;
   /** The version of mysqld while its start is refused, so that each attempt need not run it again. */
@@ -91,6 +98,12 @@ export class SafeStart {
   constructor(options: Options) {
     this.#options = options;
     this.#files = new StartFiles(options);
+  }
+
+  /** By the files as they were last read. */
+  get startsScheduler(): boolean {
+    const facts = this.#completed;
+    return facts !== null && startsScheduler((facts.repeated ?? facts.own).options, facts.version);
   }
 
   start(): Disposable {
@@ -153,10 +166,13 @@ export class SafeStart {
     // A release gives the options back to the operator.
     if (facts === this.#completed || !isManaged(state().durable)) return facts;
     this.#completed = facts;
+    this.#mayDefer = true;
+    const { own, version } = facts;
     const message = await completeOptions(config, facts).catch(() => null);
-    if (message === null) return facts;
-    log.write("warning", message, {});
-    return await read();
+    if (message !== null) log.write("warning", message, {});
+    const file = await setSchedulerLine(config, version, startsScheduler(own.options, version))
+      .catch(() => null);
+    return message === null && file === null ? facts : await read();
   }
 
   /**
@@ -182,10 +198,14 @@ export class SafeStart {
   }
 
   async #checkRunning(server: ServerFacts | null, removesReadOnly: boolean): Promise<void> {
-    const { state, node, reportFindings, clock } = this.#options;
+    const { config, query, state, node, reportFindings, clock, date } = this.#options;
     if (!isManaged(state().durable)) {
       this.#wasSafe = false;
-      return reportFindings("start", []);
+      this.#completed = null;
+      reportFindings("start", []);
+      if (server === null || !this.#mayDefer) return;
+      this.#mayDefer = false;
+      return void await setSchedulerLine(config, server.version, false);
     }
     if (server === null) return;
     this.#refusedVersion = null;
@@ -213,6 +233,9 @@ export class SafeStart {
       ...ofOwn.length > 0 ? ofOwn : ofRepeated,
       ...checkReadable(facts),
     ]);
+    if (facts.persisted !== null && schedulerPrecedesReadOnly(facts.persisted, date())) {
+      await query("SET PERSIST_ONLY event_scheduler = ON");
+    }
   }
 
   /** Returns the warning if a statement fails. */
@@ -295,7 +318,7 @@ async function completeOptions(config: Config, facts: StartFacts): Promise<strin
   const { ownFile } = await readFiles(config, version);
   if (ownFile === null) return null;
   // A later file or an argument overrides the lines that are there already.
-  for (const { name, value } of readOwnLines(readIfPossible(ownFile) ?? "") ?? []) {
+  for (const { name, value } of await ownLines(ownFile)) {
     if (value === "ON") missing.delete(name);
   }
   const lines = [...missing].map((name) => ({ name, value: "ON" }));
