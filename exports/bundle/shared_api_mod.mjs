@@ -915,6 +915,10 @@ var spans = {
     from: "8.0.24",
     source: notes("8.0.24")
   },
+  "event_scheduler is ON by default": {
+    from: "8.0.11",
+    source: notes("8.0.3")
+  },
   "ordered parallel apply by default": {
     from: "8.0.27",
     source: `${notes("8.0.27")}, default of replica_parallel_type`
