@@ -149,6 +149,7 @@ async function receive(
   { donor, target, limits }: CopyRequest,
   { signal, report, progress }: CopyControl,
 ): Promise<Extract<Sent, { state: "done" }>> {
+  const calledAt = clock.now();
   let heardAt = null as number | null;
   const answer = await callSlow(peers, donor.id, {
     method: "backup.send",
@@ -176,9 +177,12 @@ async function receive(
   }
   const { kind, message } = answer.failed;
   if (kind === "decode") throw new Error(`The transfer failed on donor ${donor.id}: ${message}`);
-  if (heardAt === null) throw new Error(`Donor ${donor.id} did not start the transfer: ${message}`);
+  // An agent that is lost before its first report may have started the transfer too.
+  if (heardAt === null && (kind === "rpc" || kind === "denied")) {
+    throw new Error(`Donor ${donor.id} did not start the transfer: ${message}`);
+  }
   // A restarted agent gets the same time to rejoin the cluster as one that is silent.
-  await waitUnless(signal, clock, Math.max(0, heardAt + silenceMs - clock.now()));
+  await waitUnless(signal, clock, Math.max(0, (heardAt ?? calledAt) + silenceMs - clock.now()));
   const lost = `the donor's agent ${donor.id} is unreachable or has restarted`;
   throw new CopyInterrupted(`The transfer failed: ${lost}`, "any");
 }
