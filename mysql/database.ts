@@ -133,7 +133,7 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#maintenance = new ReplicaMaintenance(settings, this.#sessions);
     this.#events = new EventScheduler(settings, this.#executor.schedulerPause);
     this.#replicaEvents = new ReplicaEvents(this.#executor);
-    this.#deferredScheduler = new DeferredScheduler(settings);
+    this.#deferredScheduler = new DeferredScheduler(settings.schedulerStart);
     this.#schedulerResume = new SchedulerResume(this.#executor);
     this.logins = new Logins(own);
     const parts: CloneDonorParts = {

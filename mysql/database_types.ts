@@ -1,5 +1,6 @@
 /** The settings, requests and results of `MysqlDatabase`. */
 
+import type { Version } from "./version.ts";
 import type { PendingLogins } from "./client/slow_logins.ts";
 import type { Endpoint } from "./client/client.ts";
 import type { DatabaseErrorKind } from "./client/client_error.ts";
@@ -41,10 +42,18 @@ export interface DatabaseSettings extends SessionSettings {
   readonly outsiders?: OutsiderRules;
   /** The value of an option in the option files as they are now; undefined if they lack it. */
   readonly writtenOption?: (name: string) => string | null | undefined;
-  /** Whether the operator's options turn the event scheduler on. */
-  readonly startsScheduler?: () => boolean;
+  /** Without it, an event scheduler that is off at the start stays off. */
+  readonly schedulerStart?: SchedulerStart;
   /** Called with the duration of each statement. */
   readonly timing?: (what: string, ms: number) => void;
+}
+
+/** See `DeferredScheduler`. A run is the start time of a mysqld process. */
+export interface SchedulerStart {
+  /** Whether only xenon's option keeps the running server from having started the scheduler. */
+  isDeferred(version: Version): Promise<boolean>;
+  readonly recordedRun: number | null;
+  recordRun(run: number | null): void;
 }
 
 /** How a demotion treats the clients before it makes the server read-only. */

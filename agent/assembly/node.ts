@@ -119,10 +119,6 @@ export class Node implements RunningNode {
     return this.#services.restart.pending.optionFiles.options.get(name);
   }
 
-  get startsScheduler(): boolean {
-    return this.#parts.safeStart.startsScheduler;
-  }
-
   markSuspect(serverUuid: string, donor: string): Promise<void> {
     return this.#parts.suspicion.inherit(serverUuid, donor);
   }

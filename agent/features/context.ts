@@ -117,8 +117,6 @@ export interface RunningNode {
   readonly serverProcess: ServerProcess | null;
   /** The value of an option that the next start of mysqld would read; undefined if there is none. */
   writtenOption?(name: string): string | null | undefined;
-  /** Whether the operator's options turn the event scheduler on. */
-  readonly startsScheduler?: boolean;
   /** Runs `steps`, and refuses "mysql start" and "mysql stop" meanwhile. */
   restartServer(options: StopOptions, steps: RestartSteps): Promise<void>;
   /** Polls MySQL without waiting for the next interval. */

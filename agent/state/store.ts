@@ -155,6 +155,8 @@ const memorySchema = v.object({
   uncompared: v.exactOptional(v.boolean()),
   /** When the mysqld started whose crash recovery would read redo log without checksums. */
   uncheckedRedo: v.exactOptional(v.nullable(v.number())),
+  /** When the mysqld 5.7 started whose event scheduler the agent no longer starts. */
+  schedulerRun: v.exactOptional(v.nullable(v.number())),
   /** The UUID that a rewind has removed, until the server has started with its new one. */
   rewoundUuid: v.exactOptional(v.nullable(v.string())),
   /** The last start of MySQL after which its tables outside InnoDB were sound, or recorded as suspect. */

@@ -100,7 +100,9 @@ export function persistedSettings(
     skipStartNames.filter((name) => name === skip || old?.has(name)).map((name) => [name, on]),
   );
   const readOnly: Entries = { super_read_only: on };
-  const kept = parse(before);
+  // A scheduler that starts before super_read_only is applied could run the enabled events.
+  const scheduler: Entry = { ...on, Metadata: { ...on.Metadata, Timestamp: Timestamp + 1 } };
+  const kept = parse(before, old?.get("event_scheduler")?.value === "ON" ? scheduler : null);
   // Newer servers also read format 1, and convert it at the next SET PERSIST.
   const isFirst = kept === null ? !has(version, "mysqld-auto.cnf format 2") : kept["Version"] === 1;
   return JSON.stringify(
@@ -145,9 +147,13 @@ function part(document: Document | null, name: string): Document {
   return typeof found === "object" && found !== null ? found as Document : {};
 }
 
-function parse(text: string | null): Document | null {
+/** `scheduler` replaces the entry of event_scheduler. */
+function parse(text: string | null, scheduler: Entry | null): Document | null {
   try {
-    const document = JSON.parse(text ?? "null");
+    const document = JSON.parse(
+      text ?? "null",
+      (name, value) => name === "event_scheduler" ? scheduler ?? value : value,
+    );
     return document?.Version === 1 || document?.Version === 2 ? document : null;
   } catch {
     // A damaged file would prevent startup. The original remains with the old data.

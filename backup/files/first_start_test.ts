@@ -74,3 +74,15 @@ Deno.test("whyWritable() reports that MySQL 5.7 would start writable", () => {
   assert.equal(whyWritable("5.7.44", set("TRUE")), null);
   assert.equal(whyWritable("8.0.11", set("FALSE")), null);
 });
+
+Deno.test("a persisted event scheduler starts only after super_read_only is applied", () => {
+  const withScheduler = (Value: string) =>
+    settings("8.0.23", { Version: 1, mysql_server: { event_scheduler: { ...theirs, Value } } });
+  const later = { ...on, Metadata: { ...on.Metadata, Timestamp: 5_001 } };
+  const file = (event_scheduler: unknown) => ({
+    Version: 1,
+    mysql_server: { event_scheduler, super_read_only: on },
+  });
+  assert.deepEqual(withScheduler("ON"), file(later));
+  assert.deepEqual(withScheduler("OFF"), file({ ...theirs, Value: "OFF" }));
+});

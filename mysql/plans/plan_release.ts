@@ -97,7 +97,17 @@ export function releasePrimary(facts: ReleaseFacts, goal: ReleaseGoal): readonly
       ? [sqlChange("SET PERSIST_ONLY read_only = OFF")]
       : keepAfterRestart(startup, { names: ["read_only"], value: "OFF", fallback: "OFF" }),
     ...unpersist(startup, skipNames),
+    ...removeDeferral(startup),
   ];
+}
+
+/** The agent has removed the line from its own file; see `scheduler_start.ts`. */
+function removeDeferral({ written, ownFile }: StartupFacts): readonly ServerChange[] {
+  const found = written.get("disable_event_scheduler");
+  if (found === undefined || found.file === ownFile) return [];
+  const text = `Remove line ${found.line} of ${found.file} if scheduled events are to run after ` +
+    "a restart of MySQL";
+  return [{ kind: "manual", text }];
 }
 
 /** The applier keeps running, so the relay log is kept. */
@@ -157,6 +167,7 @@ function restoreReadOnly(facts: ReleaseFacts): readonly ServerChange[] {
       ? unpersist(startup, ["read_only"])
       : keepAfterRestart(startup, { names: ["read_only"], value: "ON", fallback: "OFF" }),
     ...unpersist(startup, ["super_read_only"]),
+    ...removeDeferral(startup),
   ];
 }
 

@@ -6,7 +6,7 @@
 import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
 import { type Persisted, switchOf } from "./next_start.ts";
-import type { ServerOptions } from "./option_files.ts";
+import type { ReadFiles } from "./option_files.ts";
 
 /** It means OFF to mysqld. Its own name keeps the operator's value of event_scheduler readable. */
 export const deferralOption = "disable-event-scheduler";
@@ -15,8 +15,14 @@ export const deferralOption = "disable-event-scheduler";
 export const deferralLine = { name: "loose_disable_event_scheduler", value: "ON" } as const;
 
 /** Whether the operator's options turn the scheduler on. OFF and DISABLED need no deferral. */
-export function startsScheduler(options: ServerOptions, version: Version): boolean {
-  const own = new Map([...options].filter(([name]) => name !== deferralOption));
+export function startsScheduler(
+  { options, required }: Pick<ReadFiles, "options" | "required">,
+  version: Version,
+): boolean {
+  // Without the prefix "loose", the line is the operator's.
+  const own = new Map(
+    [...options].filter(([name]) => name !== deferralOption || required.has(name)),
+  );
   return switchOf(own, ["event_scheduler"]) ?? has(version, "event_scheduler is ON by default");
 }
 

@@ -300,12 +300,13 @@ export class MysqlServer {
     const socket = paths.socket ?? await usualSocket(settings.mysqld);
     makeDirectories({ ...paths, socket, errorLog });
     const args = ownArguments(settings);
-    const { options } = readWritten(args, `${version.major}.${version.minor}`);
+    const defers = closed && settings.defersScheduler &&
+      startsScheduler(readWritten(args, `${version.major}.${version.minor}`), version);
     const pid = await startDetached([
       settings.mysqld,
       ...args,
       ...closed ? readOnlyStartOptions(version, namedLibraries(args)) : [],
-      ...closed && startsScheduler(options, version) ? [`--${deferralOption}`] : [],
+      ...defers ? [`--${deferralOption}`] : [],
     ], { outputFile: errorLog });
     const process = livingProcess(pid);
     if (process === null) {
@@ -410,6 +411,8 @@ interface DirectSettings extends CommonSettings {
   readonly defaultsFile: string | null;
   /** Additional mysqld arguments. */
   readonly options?: readonly string[];
+  /** The caller starts the event scheduler after a read-only start; see `scheduler_start.ts`. */
+  readonly defersScheduler?: boolean;
 }
 
 /** A server that systemd starts. */

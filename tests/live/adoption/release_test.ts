@@ -144,7 +144,7 @@ Deno.test("a release disables the enabled events of a replica", async () => {
   const output = await primary.xenonOk("cluster", "release");
   const enabled = "SELECT 1 FROM information_schema.EVENTS WHERE STATUS = 'ENABLED'";
   assertSafe((await replica.sql(enabled)).length === 0, "Events can write on the replica");
-  assert.match(output, /disable the event `shop`.`tick`/);
+  assert.doesNotMatch(output, /super_read_only stays on/);
   assert.deepEqual(await replica.sql("SELECT @@event_scheduler AS value"), [{ value: "ON" }]);
   await existing.stopAgents([replica]);
   await existing.restartServer(replica);

@@ -14,12 +14,13 @@ Deno.test("the event scheduler at the start of a member", async (test) => {
   const ownFile = await includeDirectory(replica);
 
   await test.step("it is off until the agent has found the server read-only", async () => {
+    for (const node of cluster.nodes) assert.equal(await schedulerOf(node), "ON");
     assert.doesNotMatch((await replica.xenon(["doctor"])).stdoutTail, /event.scheduler/);
     await startByHand(replica);
     assert.equal(await schedulerOf(replica), "OFF");
     await rejoin(cluster, replica);
     assert.equal(await schedulerOf(replica), "ON");
-    await other.xenonOk("mysql", "restart", "--yes");
+    await other.xenonOk("mysql", "restart");
     await cluster.waitHealthy();
     const { pid } = await other.sandbox.server.identify() ?? assert.fail("No server");
     assert.match(Deno.readTextFileSync(`/proc/${pid}/cmdline`), /--disable-event-scheduler/);
@@ -47,7 +48,7 @@ Deno.test("the event scheduler at the start of a member", async (test) => {
 
   await test.step("a persisted ON is applied after super_read_only", async () => {
     await primary.xenonOk("cluster", "set", "event_scheduler=ON");
-    await replica.xenonOk("mysql", "restart", "--yes");
+    await replica.xenonOk("mysql", "restart");
     await cluster.waitHealthy();
     await cluster.waitFor(() => {
       const text = Deno.readTextFileSync(`${replica.sandbox.dataDirectory}/mysqld-auto.cnf`);

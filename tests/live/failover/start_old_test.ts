@@ -103,7 +103,8 @@ async function eventAtStart(cluster: Cluster, byHand: boolean): Promise<void> {
   const rows = await former.sql("SELECT 1 FROM shop.t WHERE n = 2");
   assertSafe(rows.length === 0, "the event has run on the former primary");
   await cluster.waitHealthy();
-  assert.equal(await schedulerOf(former), "ON");
+  // It pauses while the agent disables the overdue event.
+  await cluster.waitFor(async () => await schedulerOf(former) === "ON");
 }
 
 async function stoppedScheduler(cluster: Cluster): Promise<void> {

@@ -2,6 +2,7 @@
  * Disables the events of a replica that is released. A former primary or a copy has them enabled, and
  * without an agent they would run whenever super_read_only is off, and while mysqld starts.
  */
+import { DatabaseError } from "../../../../mysql/client/client_error.ts";
 import { listEvents, SchedulerPause } from "../../../../mysql/operations/scheduler_pause.ts";
 import {
   allEnabledEventsQuery,
@@ -38,10 +39,16 @@ export function disableEvents(
       await pause.begin(query);
       cleanup.defer(() => ServerSession.use(config, (other) => restore(other, pause, state)));
       for (const sql of ["SET GLOBAL super_read_only = OFF", setLogBin(false)]) await query(sql);
-      for (const { sql } of statements) await query(sql);
+      for (const { sql } of statements) await query(sql).catch(unlessRefused);
     }
-    return { changes, remain: changes.length < events.length };
+    const left = dryRun ? events.length - changes.length : (await readEnabled()).length;
+    return { changes: left === events.length ? [] : changes, remain: left > 0 };
   });
+}
+
+/** As under a backup lock. The event then stays enabled. */
+function unlessRefused(error: unknown): void {
+  if (!(error instanceof DatabaseError && error.kind === "sql")) throw error;
 }
 
 /** The scheduler stays stopped if super_read_only cannot be turned on again. */

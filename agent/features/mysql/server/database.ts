@@ -14,6 +14,7 @@ import { memberOf, releasesCommits } from "../../../../raft/model/quorum.ts";
 import type { Durable } from "../../../../raft/model/types.ts";
 import type { Context } from "../../context.ts";
 import { outsiderRules } from "./outsiders.ts";
+import { schedulerStart } from "./scheduler_start.ts";
 import { read } from "../../../host/files.ts";
 import { isTranslated } from "../../../host/own_route.ts";
 import { Store, type Stored } from "../../../state/store.ts";
@@ -70,7 +71,7 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
       replicationUser: replication.user,
     }),
     writtenOption: (name) => node()?.writtenOption?.(name),
-    startsScheduler: () => node()?.startsScheduler ?? false,
+    schedulerStart: schedulerStart(options),
     threads: new ReplicationThreads(threadMemory(options)),
     replication: {
       user: replication.user,

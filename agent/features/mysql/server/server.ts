@@ -94,7 +94,10 @@ export function openServer(
     errorLog,
     ...(contact === null ? {} : { ask: () => askServer(contact), warn: contact.warn }),
   };
-  if (service === null) return new MysqlServer({ kind: "direct", mysqld, defaultsFile, ...common });
+  if (service === null) {
+    const direct = { mysqld, defaultsFile, defersScheduler: true };
+    return new MysqlServer({ kind: "direct", ...direct, ...common });
+  }
   // A unit uses mysqld's default option files, unless another file is configured.
   const named = defaultsFile === usualFile ? null : defaultsFile;
   return new MysqlServer({ kind: "service", service, defaultsFile: named, ...common });

@@ -8,7 +8,12 @@ Deno.test("an option file that the agent may not read is no reason to warn or to
     version: requireVersion("5.7.44"),
     persistedPath: "/var/lib/mysql/mysqld-auto.cnf",
     persisted: new Map(),
-    own: { options: new Map(), initFile: null, knowsOptions: unreadable.length === 0 },
+    own: {
+      options: new Map(),
+      initFile: null,
+      hasScheduler: true,
+      knowsOptions: unreadable.length === 0,
+    },
     repeated: null,
     unreadable,
   });

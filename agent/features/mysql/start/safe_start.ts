@@ -23,10 +23,7 @@ import {
   readOnlyOffWins,
 } from "../../../../mysql/server/next_start.ts";
 import { readSupervisors } from "../../../../mysql/server/running_servers.ts";
-import {
-  schedulerPrecedesReadOnly,
-  startsScheduler,
-} from "../../../../mysql/server/scheduler_start.ts";
+import { schedulerPrecedesReadOnly } from "../../../../mysql/server/scheduler_start.ts";
 import { versionOf } from "../../../../mysql/server/server.ts";
 import type { Version } from "../../../../mysql/version.ts";
 import { isManaged } from "../../../../raft/model/state.ts";
@@ -100,12 +97,6 @@ export class SafeStart {
     this.#files = new StartFiles(options);
   }
 
-  /** By the files as they were last read. */
-  get startsScheduler(): boolean {
-    const facts = this.#completed;
-    return facts !== null && startsScheduler((facts.repeated ?? facts.own).options, facts.version);
-  }
-
   start(): Disposable {
     const { clock, facts, jobs } = this.#options;
     const run = () => this.#check(jobs().controlReason === null ? facts() : null, false);
@@ -167,10 +158,9 @@ export class SafeStart {
     if (facts === this.#completed || !isManaged(state().durable)) return facts;
     this.#completed = facts;
     this.#mayDefer = true;
-    const { own, version } = facts;
     const message = await completeOptions(config, facts).catch(() => null);
     if (message !== null) log.write("warning", message, {});
-    const file = await setSchedulerLine(config, version, startsScheduler(own.options, version))
+    const file = await setSchedulerLine(config, facts.version, facts.own.hasScheduler)
       .catch(() => null);
     return message === null && file === null ? facts : await read();
   }

@@ -8,6 +8,7 @@ import {
   persistedFileName,
 } from "../../../../mysql/server/next_start.ts";
 import type { ServerOptions } from "../../../../mysql/server/option_files.ts";
+import { startsScheduler } from "../../../../mysql/server/scheduler_start.ts";
 import { readWritten } from "../../../../mysql/server/server_location.ts";
 import { argumentsOf } from "../../../../mysql/server/server_process.ts";
 import { withoutStartOptions } from "../../../../mysql/server/start_options.ts";
@@ -22,6 +23,8 @@ export interface Start {
   readonly initFile: { readonly path: string; readonly text: string } | null;
   /** False if the agent may not read one of the option files, so an option may only seem to be missing. */
   readonly knowsOptions: boolean;
+  /** Whether the operator's options are known to turn the event scheduler on. */
+  readonly hasScheduler: boolean;
 }
 
 export interface StartFacts {
@@ -70,7 +73,9 @@ export class StartFiles {
       const knowsOptions = (await unreadableOf(written.paths)).length === 0;
       paths.push(...written.paths, ...written.directories);
       const name = options.get("init-file");
-      if (!name) return { options, initFile: null, knowsOptions };
+      const hasScheduler = knowsOptions && startsScheduler(written, version);
+      const start = { options, knowsOptions, hasScheduler };
+      if (!name) return { ...start, initFile: null };
       const path = resolve(dataDirectory, name);
       paths.push(path);
       // mysqld does not start if the file is missing, and an unreadable one is reported.
@@ -78,7 +83,7 @@ export class StartFiles {
         if (error instanceof TextFileError && path !== "/dev/null") refused.add(path);
         return "";
       });
-      return { options, initFile: { path, text }, knowsOptions };
+      return { ...start, initFile: { path, text } };
     };
     const running = pid === null ? null : serverArguments(argumentsOf(pid));
     const own = await startWith(this.#own.args);
