@@ -172,3 +172,84 @@ Deno.test("a damaged file of records stops the agent, and its removal keeps the 
   const { durable } = (await Store.open({ ...files, read }, path, { member: "other" })).current;
   assert.deepEqual([durable.member, durable.committed], ["m", recordUpTo(2)]);
 });
+
+/** The store of 0.10.0 wrote these two files. Never edit them: if they no longer open, fix the reader. */
+const storedState = `{
+  "version": 3,
+  "checksum": "55908e583535e36e0ed89112343a4186d8798b6028cd0030d44497ead3199f9a",
+  "payload": {
+    "durable": {
+      "term": 7,
+      "votedFor": null,
+      "membership": null,
+      "member": "m",
+      "promised": "",
+      "lastLeader": null,
+      "checked": [],
+      "resigned": 0,
+      "disabled": false,
+      "pause": null,
+      "uncertain": null,
+      "incarnation": null,
+      "forgets": {
+        "process": null,
+        "host": null
+      },
+      "relayLog": null,
+      "origin": "",
+      "founding": null,
+      "committed": "11111111-2222-3333-4444-555555555555:1-2",
+      "heard": "11111111-2222-3333-4444-555555555555:1-3"
+    },
+    "memory": {
+      "errant": "",
+      "errantRecord": {
+        "uuid": "",
+        "baseline": null,
+        "accepted": "",
+        "harmless": "",
+        "memory": "",
+        "data": "",
+        "unreadable": "",
+        "skipped": "",
+        "cleared": "",
+        "removed": "",
+        "tables": [],
+        "scope": "tables",
+        "details": []
+      },
+      "monitor": null,
+      "stopped": false,
+      "disabledUntil": null,
+      "switchover": null,
+      "purge": null,
+      "semiSyncCheck": true,
+      "adoption": null,
+      "threads": null,
+      "hold": null
+    }
+  }
+}
+`;
+const storedRecords = `{
+  "version": 1,
+  "checksum": "34d083d4c3edc102df67b0968c11426f87049e4a5c31c11d0ded25c55609f347",
+  "payload": {
+    "state": "4e8240614a4e681b3a69f5b7f139fd7ec224ecb696cbb984631fc1328f82d8ec",
+    "added": {
+      "committed": "11111111-2222-3333-4444-555555555555:3-8",
+      "heard": "11111111-2222-3333-4444-555555555555:4-9"
+    }
+  }
+}
+`;
+
+Deno.test("the file of records of 0.10.0 extends both records of its state file", async () => {
+  const files = memoryFiles();
+  await files.writeDurably("test", "/meta/state.json", storedState);
+  await files.writeDurably("test", "/meta/state.json.records", storedRecords);
+  const { durable } = (await Store.open(files, path, { member: "other" })).current;
+  const uuid = "11111111-2222-3333-4444-555555555555";
+  assert.deepEqual([durable.member, durable.term], ["m", 7]);
+  assert.deepEqual([durable.committed, durable.heard], [`${uuid}:1-8`, `${uuid}:1-9`]);
+});

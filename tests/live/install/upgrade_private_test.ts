@@ -2,11 +2,13 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { previousRelease } from "../../../agent/schemas/previous_release.ts";
+import { run } from "../../../lib/process.ts";
 import { Connection } from "../../../mysql/client/client.ts";
-import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
+import { program } from "../../lab/checkout.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { skippable } from "../../programs.ts";
+import { skippable, whyMissing, whyNoNamespaces, whyNotRealRoot } from "../../programs.ts";
 import {
   channelCa,
   disconnectReplicas,
@@ -15,9 +17,11 @@ import {
 } from "../support/certificates.ts";
 import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
 import { waitForWarning } from "../support/reports.ts";
-import { crashPrimary, install, stepsOf, switchOver } from "./upgrade_steps.ts";
+import { crashPrimary, install, stepsOf, switchOver, withoutOutage } from "./upgrade_steps.ts";
 
 const missing = await whyReleaseMissing(previousRelease);
+/** Without a private /etc, the agents find the fixture's secret beside their configurations. */
+const whyNoPrivateEtc = whyNotRealRoot() ?? whyNoNamespaces() ?? whyMissing("curl");
 
 Deno.test(skippable("an open cluster is upgraded under writes", missing), async (test) => {
   const step = stepsOf(test);
@@ -29,13 +33,22 @@ Deno.test(skippable("an open cluster is upgraded under writes", missing), async 
   });
   const { primary, replica: first, other: second } = await cluster.roles();
   const workload = cluster.startWorkload({ everyMs: 20 });
-  const upgrade = async (node: ClusterNode) => {
-    const before = await cluster.waitForPrimary();
-    await install(node);
-    await workload.waitForWrites(20);
-    assert.equal((await cluster.waitHealthy()).id, before.id);
-  };
+  const etc = `${cluster.directory}/etc`;
+  const next = whyNoPrivateEtc === null ? programWithPrivateEtc(etc) : program;
+  const upgrade = (node: ClusterNode) =>
+    withoutOutage(cluster, async () => {
+      const before = await cluster.waitForPrimary();
+      const check = [...next, "--config", node.configPath, "config", "check"];
+      outputOf(await run(check, { deadlineMs: 120_000 }));
+      await install(node, next);
+      await workload.waitForWrites(20);
+      assert.equal((await cluster.waitHealthy()).id, before.id);
+    });
   assert.equal(await acceptsNoPassword(primary), true);
+  if (whyNoPrivateEtc === null) {
+    Deno.removeSync(`${cluster.directory}/secret`);
+    assert.equal(await statusForOtherUser(primary), 200);
+  }
 
   await step("switchovers and a failover work between the releases", async () => {
     await upgrade(first);
@@ -59,6 +72,14 @@ Deno.test(skippable("an open cluster is upgraded under writes", missing), async 
     await workload.waitForWrites(20);
   });
 
+  await test.step({
+    ...skippable("the agents have created a secret, and refuse other users", whyNoPrivateEtc),
+    async fn() {
+      assert.equal(Deno.statSync(`${etc}/xenon/secret`).mode! & 0o777, 0o600);
+      for (const node of cluster.nodes) assert.equal(await statusForOtherUser(node), 401);
+    },
+  });
+
   await step("replication is encrypted and verified without a step", async () => {
     const { primary, replicas } = await cluster.roles();
     await waitFor(async () => {
@@ -72,6 +93,29 @@ Deno.test(skippable("an open cluster is upgraded under writes", missing), async 
     await cluster.assertNothingLost();
   });
 });
+
+/** An agent of root creates /etc/xenon/secret. For this command, that file is below `etc`. */
+function programWithPrivateEtc(etc: string): readonly string[] {
+  Deno.mkdirSync(`${etc}/xenon`, { recursive: true });
+  // In a container, this file is a mount, which the overlay would hide.
+  Deno.copyFileSync("/etc/hosts", `${etc}/hosts`);
+  const script = `mount -t overlay overlay -o "lowerdir=$0:/etc" /etc
+    mount --bind "$0/xenon" /etc/xenon
+    exec "$@"`;
+  return ["unshare", "--mount", "sh", "-ec", script, etc, ...program];
+}
+
+/** The HTTP status of an unsigned call by another user of the host. */
+async function statusForOtherUser({ id }: ClusterNode): Promise<number> {
+  const request = { jsonrpc: "2.0", xenon: 1, id: 1, from: null, cluster: null };
+  const body = JSON.stringify({ ...request, method: "user.list", params: {} });
+  const command = [
+    ...["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"],
+    ...["curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "--noproxy", "*"],
+    ...["-H", "content-type: application/json", "-d", body, `http://${id}/rpc`],
+  ];
+  return Number(outputOf(await run(command, { deadlineMs: 60_000 })));
+}
 
 async function acceptsNoPassword(node: ClusterNode): Promise<boolean> {
   const rows = await node.sql("SELECT User AS user FROM mysql.user WHERE User LIKE 'repl\\\\_%'");

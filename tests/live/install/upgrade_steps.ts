@@ -32,6 +32,22 @@ export async function upgrade(cluster: Cluster, node: ClusterNode): Promise<void
   assert.ok(current === primary, `${current.id} replaced ${primary.id}:\n${primary.logTail()}`);
 }
 
+/** Writers stay connected to the primary during `work`, and must get no error. */
+export async function withoutOutage(cluster: Cluster, work: () => Promise<void>): Promise<void> {
+  const { mysql: endpoint } = await cluster.waitForPrimary();
+  await using clients = cluster.startWorkload({ endpoint, everyMs: 50, timeoutMs: 60_000 });
+  await clients.waitForWrites(5);
+  await work();
+  await clients.waitForWrites(5);
+  await clients.stop();
+  assert.deepEqual(clients.errors, []);
+}
+
+/** Removes the timing that `init` writes, so that each release uses its default. */
+export function withoutTiming(config: string): string {
+  return config.replace(/^election-timeout = .*\n/m, "");
+}
+
 /** Runs the command on the primary's host. */
 export async function switchOver(cluster: Cluster, to: ClusterNode): Promise<void> {
   const primary = await cluster.waitHealthy();

@@ -95,6 +95,8 @@ Deno.test(skippable("three servers are upgraded without an outage", missing), as
 
   await step("the refused commands work, and the archive has every write", async () => {
     await untilArchived(primary);
+    // `restoreOn` would otherwise run the command of the previous release.
+    Object.assign(first.setup, { program });
     const { checksums } = await restoreOn(first, "--latest");
     assert.deepEqual(checksums, await tableChecksums(primary));
     for (const words of ["cluster set long_query_time=7", "cluster verify", "backup now"]) {

@@ -1,6 +1,8 @@
-/** A primary with the default timing among members of the previous release that have the fast one. */
+/** Upgrades clusters of 0.9.0 that have the fast timing, which was its default. */
 import assert from "node:assert/strict";
+import type { MemberTiming } from "../../../agent/config/timing.ts";
 import { run } from "../../../lib/process.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
 import { assertSafe, isWritable } from "../../../sandbox/safety.ts";
 import { program } from "../../lab/checkout.ts";
 import { AddressSampler } from "../../lab/hosts/address_sampler.ts";
@@ -8,9 +10,14 @@ import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { isolated } from "../../lab/hosts/network_faults.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { skippable } from "../../programs.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
 import { switchOverTo } from "../support/switchover.ts";
+import { waitCountOf } from "../support/wait_count.ts";
+import { crashPrimary, upgrade, withoutOutage, withoutTiming } from "./upgrade_steps.ts";
+
+const missing = await whyReleaseMissing("0.9.0");
 
 await testWithHosts("mixed timings are safe during an upgrade", async (test) => {
   await using cluster = await startCluster({
@@ -28,7 +35,7 @@ await testWithHosts("mixed timings are safe during an upgrade", async (test) => 
 
   await test.step("an upgraded member can lead, and no member warns", async () => {
     await write();
-    await upgrade(cluster, upgraded);
+    await upgradeWithVip(cluster, upgraded);
     await switchOverTo(cluster, upgraded);
     await assertNoWarning(cluster);
   });
@@ -50,21 +57,72 @@ await testWithHosts("mixed timings are safe during an upgrade", async (test) => 
   await test.step("after the last upgrade it has the standard lease, without a restart", async () => {
     await cluster.waitHealthy();
     await switchOverTo(cluster, upgraded);
-    await upgrade(cluster, primary);
+    await upgradeWithVip(cluster, primary);
     await assertNoWarning(cluster);
     assert.ok(await lifetimeSeconds(upgraded, cluster.vip) <= 1);
-    await upgrade(cluster, other);
+    await upgradeWithVip(cluster, other);
     await cluster.waitFor(async () => await lifetimeSeconds(upgraded, cluster.vip) === 2);
     await assertNoWarning(cluster);
     await cluster.assertNothingLost();
   });
-}, await whyReleaseMissing("0.9.0"));
+}, missing);
+
+Deno.test(skippable("unchanged files without a timing get the standard one", missing), async () => {
+  const old = await releasedProgram("0.9.0");
+  await using cluster = await startCluster({ program: old, edit: withoutTiming });
+  const { primary, replicas } = await cluster.roles();
+  assert.deepEqual(await electionTimeouts(cluster), [1_000, 1_000, 1_000]);
+
+  await withoutOutage(cluster, async () => {
+    for (const node of [...replicas, primary]) await upgrade(cluster, node);
+    await cluster.waitFor(async () =>
+      (await electionTimeouts(cluster)).every((ms) => ms === 3_000)
+    );
+  });
+  const workload = cluster.startWorkload({ everyMs: 50 });
+  await crashPrimary(cluster);
+  await workload.waitForWrites(10);
+  await cluster.assertNothingLost();
+});
+
+Deno.test(
+  skippable("a pair stays fast and asynchronous if that is set first", missing),
+  async () => {
+    const old = await releasedProgram("0.9.0");
+    // The file must have the timeout: `config set` of 0.9.0 does not write a value that is its default.
+    await using cluster = await startCluster({ size: 2, program: old, timing: "fast" });
+    const primary = await cluster.waitForPrimary();
+    const replica = cluster.nodes.find((node) => node !== primary)!;
+    await primary.xenonOk("config", "set", "raft.min-acknowledgements", "0", "--cluster", "--yes");
+
+    await withoutOutage(cluster, async () => {
+      for (const node of [replica, primary]) await upgrade(cluster, node);
+    });
+    assert.deepEqual(await electionTimeouts(cluster), [1_000, 1_000]);
+    assert.equal(await waitCountOf(primary), 0);
+
+    await replica.kill();
+    const workload = cluster.startWorkload({ everyMs: 50 });
+    await workload.waitForWrites(10);
+    await replica.startAgent();
+    await cluster.waitHealthy();
+    await cluster.assertNothingLost();
+  },
+);
+
+/** What each running agent uses. */
+function electionTimeouts({ nodes }: Cluster): Promise<readonly number[]> {
+  return Promise.all(nodes.map(async (node) => {
+    const { config } = await node.call("node.introduce") as { config: MemberTiming };
+    return config.electionMs;
+  }));
+}
 
 /** The previous release needs an election timeout for a virtual IP, so that key goes now. */
-async function upgrade(cluster: NamespaceCluster, node: NamespaceNode): Promise<void> {
+async function upgradeWithVip(cluster: NamespaceCluster, node: NamespaceNode): Promise<void> {
   await node.stopAgent("SIGTERM");
   const config = Deno.readTextFileSync(node.configPath);
-  Deno.writeTextFileSync(node.configPath, config.replace(/^election-timeout.*\n/m, ""));
+  Deno.writeTextFileSync(node.configPath, withoutTiming(config));
   Object.assign(node.setup, { program });
   await node.startAgent(program);
   await cluster.waitHealthy();
