@@ -212,6 +212,7 @@ const messageSchema = v.variant("kind", [
     unapplied: count,
     unappliedMs,
     applyingMs: number,
+    pollAgeMs: v.exactOptional(number),
     serverDown: v.exactOptional(v.boolean()),
     sourceUnreachable: v.exactOptional(v.boolean()),
     repointing: v.exactOptional(v.boolean()),

@@ -6,6 +6,7 @@
  * have every commit that was waiting then, because a lower count would confirm those at once.
  */
 import { serversOf } from "../model/quorum.ts";
+import type { ServerView } from "../model/server_view.ts";
 import type { Leader } from "../model/state.ts";
 import {
   type Config,
@@ -76,6 +77,9 @@ const periods = {
   /** Voters that have been caught up for this long have the whole binary log from before. */
   caughtUp: 4,
 };
+
+/** Twice the usual interval of the polls. */
+const latePollMs = 500;
 
 /** At the start of a leadership. The previous agent may have raised the count for sessions that have ended. */
 export function firstOutsiders({ waitForCount, k, begunAt }: PrimaryPoll): Outsiders {
@@ -165,12 +169,26 @@ function claimOf(
   if (!reply || reply.ineligibleName === "server_unavailable" && !reply.serverDown) {
     return "presumed";
   }
+  // A poll from before the session began says nothing about it.
+  if (reply.pollAgeMs !== undefined && reply.sentAt - reply.pollAgeMs < session.since) {
+    return session.kind === "outsider" ? "outsider" : "presumed";
+  }
   const denies = reply.receivingFrom === null;
   if (reply.sentAt >= session.since + periods.report * config.electionMs) {
     return denies ? "outsider" : "own";
   }
   const isKnown = clones.includes(loginOf(session)) && hasAnswered(config, state, voter);
   return denies && isKnown ? "outsider" : "presumed";
+}
+
+/** For a voter's reply. A server that stays slow counts as hung, which ends the doubt. */
+export function pollAgeField(
+  { health, logEndAt }: ServerView,
+  at: Millis,
+): { readonly pollAgeMs?: Millis } {
+  const pollAgeMs = Math.round(at - logEndAt);
+  const isLate = Number.isFinite(pollAgeMs) && pollAgeMs >= latePollMs;
+  return health === "alive" && isLate ? { pollAgeMs } : {};
 }
 
 /**

@@ -143,6 +143,8 @@ export interface HeartbeatReply {
   readonly unappliedMs?: Millis;
   /** Time spent so far on the next of them; 0 if there is none. */
   readonly applyingMs: Millis;
+  /** The age of these facts, while a running server is slow to answer the next poll. */
+  readonly pollAgeMs?: Millis;
   /** Its server is dead or hung, so it cannot vote. */
   readonly serverDown?: boolean;
   /** Its receiver has not tried to connect to the leader's server yet. */

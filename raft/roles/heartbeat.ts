@@ -35,6 +35,7 @@ import { resignedField } from "../data/resigned.ts";
 import { unloggedField } from "../data/unlogged.ts";
 import { withReused } from "../data/reverted.ts";
 import { hasStarts, startsField } from "../data/term_starts.ts";
+import { pollAgeField } from "../data/outsiders.ts";
 import { readinessFields } from "../switchover/downtime.ts";
 import { lostOwn, markInvalid } from "../data/lost.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
@@ -346,6 +347,7 @@ export function heartbeatReply(
       ...server.errants?.emptied ? { emptied: true } : {},
       ...reportedIneligibility(ineligibleReason(config, state)),
       receivingFrom: server.receivingFrom,
+      ...pollAgeField(server, heard.at),
       caughtUp: server.caughtUp,
       unapplied: server.unapplied,
       ...(server.unappliedMs === undefined ? {} : { unappliedMs: server.unappliedMs }),
