@@ -35,6 +35,8 @@ const sealBytesMax = 100;
 const shownMax = 5;
 const batchMs = 24 * 3_600_000;
 const outputBytesMax = 4 * 1024 ** 2;
+/** One sha256sum can be slower than a disk. Most cores stay free for MySQL. */
+const processesMax = Math.max(2, Math.min(4, Math.floor(navigator.hardwareConcurrency / 4)));
 
 /** What a manifest says apart from the files. */
 export type BackupFacts = Omit<ManifestHead, "bytes" | "folders">;
@@ -122,7 +124,29 @@ async function* filesIn(directory: string, folders: string[]): AsyncGenerator<Si
   }
 }
 
+/** Keeps the order of the files. The largest are distributed first, each to the process with the least work. */
 async function sumsOf(
+  directory: string,
+  batch: readonly SizedFile[],
+  signal: AbortSignal,
+): Promise<readonly ManifestFile[]> {
+  const shares = Array.from(
+    { length: Math.min(processesMax, batch.length) },
+    (): SizedFile[] => [],
+  );
+  for (const file of batch.toSorted((one, other) => other.bytes - one.bytes)) {
+    shares.sort((one, other) => bytesOf(one) - bytesOf(other) || one.length - other.length);
+    shares[0]!.push(file);
+  }
+  const results = await Promise.allSettled(shares.map((one) => runSums(directory, one, signal)));
+  const sums = new Map(results.flatMap((result) => {
+    if (result.status === "rejected") throw result.reason;
+    return result.value.map((file) => [file.path, file] as const);
+  }));
+  return batch.map(({ path }) => sums.get(path)!);
+}
+
+async function runSums(
   directory: string,
   batch: readonly SizedFile[],
   signal: AbortSignal,
