@@ -144,7 +144,9 @@ async function hostWarnings(
   peers: Peers,
   { id, unapplied }: Successor,
 ): Promise<readonly SuccessorWarning[]> {
-  const call = { method: "node.checkup", params: {}, deadlineMs: diagnosticsMs } as const;
+  // The scans take seconds with many tables, and only explain a backlog.
+  const params = { scans: unapplied > 0 };
+  const call = { method: "node.checkup", params, deadlineMs: diagnosticsMs } as const;
   const answer = await callPeer(peers, id, call);
   return ("ok" in answer ? answer.ok.findings : []).filter(({ name, severity }) =>
     severity === "error" ||

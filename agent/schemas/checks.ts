@@ -14,7 +14,11 @@ const findingsMax = 256;
 const text = v.pipe(v.string(), v.maxLength(textMax));
 
 /** `thorough` adds the slow tests, for doctor. A switchover waits only a few seconds for the result. */
-export const checkupParams = v.nullish(v.object({ thorough: v.exactOptional(v.boolean()) }));
+export const checkupParams = v.nullish(v.object({
+  thorough: v.exactOptional(v.boolean()),
+  /** False omits the scans of all tables. */
+  scans: v.exactOptional(v.boolean()),
+}));
 
 export const diagnosticsSchema = v.object({
   /** The host's clock, in milliseconds since 1970. */

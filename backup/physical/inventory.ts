@@ -66,12 +66,28 @@ export function entryQuery(columns: string, rest: string): string {
     `FROM information_schema.${rest}`;
 }
 
+export interface InventoryScope {
+  /** Lists all tables, beyond `entriesMax`. */
+  readonly complete?: boolean;
+  /** Opens no tablespace, which takes minutes if there are many. It misses an encrypted `mysql.ibd`. */
+  readonly brief?: boolean;
+}
+
 /** Queries on the data dictionary. Their rows are for `inventoryOf`. */
-export function dictionaryQueries(version: Version, { complete = false } = {}): readonly string[] {
+export function dictionaryQueries(
+  version: Version,
+  { complete = false, brief = false }: InventoryScope = {},
+): readonly string[] {
   const limit = complete ? "" : `LIMIT ${entriesMax}`;
   const copied = fileEngines.map((engine) => `'${engine}'`).join(", ");
   const modern = has(version, "the table INNODB_TABLESPACES");
-  const spaces = modern ? "INNODB_TABLESPACES" : "INNODB_SYS_TABLESPACES";
+  const spaces = !modern ? "INNODB_SYS_TABLESPACES" : `INNODB_TABLESPACES${brief ? "_BRIEF" : ""}`;
+  const files = modern && brief
+    ? entryQuery("'file', PATH", `${spaces} WHERE PATH LIKE '/%.ibd'`)
+    : entryQuery(
+      "'file', FILE_NAME",
+      "FILES WHERE FILE_TYPE = 'TABLESPACE' AND FILE_NAME LIKE '/%' AND FILE_ID <> 0",
+    );
   const encryptedTables = entryQuery(
     "'encryptedTable', TABLE_SCHEMA, TABLE_NAME",
     `TABLES WHERE UPPER(CREATE_OPTIONS) LIKE '%ENCRYPTION=_Y%' ${limit}`,
@@ -84,10 +100,7 @@ export function dictionaryQueries(version: Version, { complete = false } = {}): 
     ),
     ...modern ? [encryptedTables] : [],
     entryQuery("'encryptedTablespace', NAME", `${spaces} WHERE FLAG & ${encryptionFlag} ${limit}`),
-    entryQuery(
-      "'file', FILE_NAME",
-      "FILES WHERE FILE_TYPE = 'TABLESPACE' AND FILE_NAME LIKE '/%' AND FILE_ID <> 0",
-    ),
+    files,
   ];
 }
 
@@ -119,16 +132,16 @@ const logsQuery = "SHOW GLOBAL VARIABLES WHERE Value = 'ON' AND Variable_name IN
 const backupLocksQuery =
   "SHOW GLOBAL VARIABLES WHERE Value = 'YES' AND Variable_name = 'have_backup_locks'";
 
-/** Reads the inventory of a running server. `complete` lists all tables, beyond `entriesMax`. */
+/** Reads the inventory of a running server. */
 export async function readInventory(
   ask: (sql: string) => Promise<readonly Row[]>,
-  { complete = false } = {},
+  scope: InventoryScope = {},
 ): Promise<Inventory> {
   const [self = {}] = await ask("SELECT CURRENT_USER() AS account, VERSION() AS version");
   const read = parseVersion(text(self, "version"));
   if (!read.ok) throw new Error(read.reason);
   const rows: Row[] = [];
-  for (const sql of dictionaryQueries(read.version, { complete })) rows.push(...await ask(sql));
+  for (const sql of dictionaryQueries(read.version, scope)) rows.push(...await ask(sql));
   const grants = (await ask("SHOW GRANTS")).flatMap((row) => Object.values(row).map(String));
   const hasBackupLocks = (await ask(backupLocksQuery)).length > 0;
   return {

@@ -50,7 +50,7 @@ export class RecentInventory {
     const startedAt = clock.now();
     const pause = changes === last?.changes ? pauses.unchanged : pauses.changed;
     if (last !== null && startedAt < last.startedAt + pause * last.ms) return;
-    const inventory = await readInventory(query).catch((error) => {
+    const inventory = await readInventory(query, { brief: true }).catch((error) => {
       const until = startedAt + pauses.changed * (clock.now() - startedAt);
       this.#failed = { error, until, again: this.#failed !== null };
       throw error;

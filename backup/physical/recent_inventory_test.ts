@@ -6,7 +6,7 @@ Deno.test("a slow scan is repeated soon only after DDL", async () => {
   let statements = 0;
   let scans = 0;
   const recent = new RecentInventory({ now: () => now, after: () => () => {} }, (sql) => {
-    if (sql.includes("information_schema.FILES")) {
+    if (sql.includes("'file'")) {
       scans++;
       now += 3_000;
     }

@@ -62,6 +62,8 @@ export async function startXenon(
   );
   await cluster.warmLogins();
   const { primary } = await cluster.roles();
+  // A new cluster with data verifies it, which would still be running in the first measurements.
+  await primary.xenon(["cluster", "verify", "--cancel"]);
   const earlier = (await historyOf(cluster)).changes.length;
   return {
     cluster,

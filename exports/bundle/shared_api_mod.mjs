@@ -4876,7 +4876,9 @@ var textMax = 4e3;
 var findingsMax = 256;
 var text5 = v22.pipe(v22.string(), v22.maxLength(textMax));
 var checkupParams = v22.nullish(v22.object({
-  thorough: v22.exactOptional(v22.boolean())
+  thorough: v22.exactOptional(v22.boolean()),
+  /** False omits the scans of all tables. */
+  scans: v22.exactOptional(v22.boolean())
 }));
 var diagnosticsSchema = v22.object({
   /** The host's clock, in milliseconds since 1970. */

@@ -83,7 +83,10 @@ export function originsQuery(version: Version): string | null {
     "UNION ALL SELECT VARIABLE_NAME, 'PERSISTED' FROM performance_schema.persisted_variables";
 }
 
-/** Changes nothing. The scans of all tables come last, because a timeout closes the connection. */
+/**
+ * Changes nothing. The scans of all tables come last, because a timeout closes the connection. A
+ * `scanMs` of 0 omits them.
+ */
 export async function readServerInventory(
   connection: Connection,
   deadlineMs: number,
@@ -91,10 +94,12 @@ export async function readServerInventory(
 ): Promise<ServerInventory> {
   // Without the hint, the server would continue the scan after the timeout.
   const scan = (sql: string) =>
-    connection.query(sql.replace("SELECT", `SELECT /*+ MAX_EXECUTION_TIME(${scanMs}) */`), {
-      deadlineMs: scanMs,
-    })
-      .catch(() => null);
+    scanMs === 0
+      ? null
+      : connection.query(sql.replace("SELECT", `SELECT /*+ MAX_EXECUTION_TIME(${scanMs}) */`), {
+        deadlineMs: scanMs,
+      })
+        .catch(() => null);
   const ask = async (sql: string) => rowsOf(await connection.query(sql, { deadlineMs }));
   const facts = await firstPoll(connection, deadlineMs);
   const grants = (await ask("SHOW GRANTS")).flatMap((row) => Object.values(row).map(String));

@@ -73,14 +73,24 @@ export class TableReader {
     }
     const order = "CAST(TABLE_SCHEMA AS BINARY), CAST(TABLE_NAME AS BINARY)";
     const { schema = "", name = "" } = after ?? {};
-    const rows = await this.query(
-      "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, IFNULL(DATA_LENGTH, 0) AS bytes, " +
-        "IFNULL(TABLE_ROWS, 0) AS count FROM information_schema.TABLES " +
-        `WHERE TABLE_SCHEMA NOT IN (${systemSchemasSql}) ` +
-        `AND (${order}) > (${quoteString(schema)}, ${quoteString(name)}) ` +
-        `AND TABLE_TYPE = 'BASE TABLE' ORDER BY ${order} LIMIT ${limit}`,
-      scanMs,
-    );
+    const from = `FROM information_schema.TABLES WHERE TABLE_SCHEMA NOT IN (${systemSchemasSql}) ` +
+      `AND (${order}) > (${quoteString(schema)}, ${quoteString(name)}) ` +
+      "AND TABLE_TYPE = 'BASE TABLE'";
+    const names = "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name";
+    const list = (bound: string) =>
+      this.query(
+        `${names}, IFNULL(DATA_LENGTH, 0) AS bytes, IFNULL(TABLE_ROWS, 0) AS count ` +
+          `${from}${bound} ORDER BY ${order} LIMIT ${limit}`,
+        scanMs,
+      );
+    // MySQL reads the statistics before it sorts, so without a bound each page would open all later tables.
+    const [last] = limit === Number.MAX_SAFE_INTEGER
+      ? []
+      : await this.query(`${names} ${from} ORDER BY ${order} LIMIT ${limit - 1}, 1`, scanMs);
+    const end = last && [text(last, "db"), text(last, "name")].map(quoteString).join(", ");
+    let rows = await list(end ? ` AND (${order}) <= (${end})` : "");
+    // A table was dropped meanwhile, and a short page would look like the last one.
+    if (end && rows.length < limit) rows = await list("");
     return rows.map((row) => ({
       schema: text(row, "db"),
       name: text(row, "name"),

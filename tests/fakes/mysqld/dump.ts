@@ -19,6 +19,7 @@ export const dumpQueries: readonly Rule[] = [
       hasHint(session, since) ? [{ db: "shop", statement: "INSERT INTO `item`" }] : [],
   ],
   [/^(START TRANSACTION WITH CONSISTENT SNAPSHOT.*|ROLLBACK)$/, () => {}],
+  [/^SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM .* LIMIT \d+, 1$/, () => []],
   [
     / AS bytes, .* FROM information_schema.TABLES .*\) > \('', ''\)/,
     async ({ server: { storage } }) => {

@@ -97,7 +97,7 @@ export class ObjectComparison {
     return this.#running ??= this.#run().finally(() => this.#running = null);
   }
 
-  /** Called for every poll, so that the comparison with a new primary starts at once. */
+  /** Called for every poll, so that the comparison with a new primary starts soon. */
   observe(): void {
     if (this.#options.replica()?.epoch !== this.#replica?.epoch) void this.runDue();
   }

@@ -31,6 +31,8 @@ import { ObjectSession } from "./session.ts";
 
 const scheduleEveryMs = 5_000;
 const callMs = 15_000;
+/** A comparison that nobody has asked for leaves a new primary this long for its clients' logins. */
+const reconnectMs = 2_000;
 
 export function openObjects(
   agent: AgentContext,
@@ -46,7 +48,10 @@ export function openObjects(
     openPair: (primary) => openPair(context, primary),
     reportFindings: (source, findings) => node()?.reportFindings(source, findings),
   });
-  const run = () => comparison.runDue();
+  /** When the present primary was first seen writable. */
+  let primarySince: { readonly term: number; readonly at: number } | null = null;
+  const isReconnecting = () => primarySince !== null && clock.now() - primarySince.at < reconnectMs;
+  const run = () => isReconnecting() ? Promise.resolve() : comparison.runDue();
   resources.use(new Periodic({ clock, run, intervalMs: scheduleEveryMs }).start());
   const methods = serve({
     "objects.identify": () => refusing(() => identify(context)),
@@ -73,7 +78,11 @@ export function openObjects(
   /** A promotion in progress would be slowed by the comparison, and would close its connection. */
   const observe = (): void => {
     const state = node()?.state;
-    if (state?.role === "follower" && state.leader?.writable) comparison.observe();
+    if (state?.role === "follower" && state.leader?.writable) {
+      const { term } = state.durable;
+      if (primarySince?.term !== term) primarySince = { term, at: clock.now() };
+      if (!isReconnecting()) comparison.observe();
+    }
     if (state && isLeading(state)) comparison.becamePrimary();
   };
   return { methods, compareSoon, findExtra, observe, differ: () => comparison.differs };

@@ -15,20 +15,21 @@ export function diagnosticMethods(
   vipPrivileges: VipPrivileges | null,
   readHost = readHostFacts,
 ): RpcMethods {
-  const running = new Map<boolean, Promise<Diagnostics>>();
-  const check = (thorough: boolean) => {
-    const result = running.get(thorough) ??
-      readHost(config, { scanMs: remoteScanMs, vipPrivileges, thorough })
+  const running = new Map<string, Promise<Diagnostics>>();
+  const check = (thorough: boolean, scans: boolean) => {
+    const key = `${thorough} ${scans}`;
+    const result = running.get(key) ??
+      readHost(config, { scanMs: scans ? remoteScanMs : 0, vipPrivileges, thorough })
         .then((facts) => diagnosticsOf(facts, Date.now()))
-        .finally(() => running.delete(thorough));
-    running.set(thorough, result);
+        .finally(() => running.delete(key));
+    running.set(key, result);
     return result;
   };
   return {
     ...gtidModeMethods(config),
     ...serve({
       "node.replication": () => readNodeReplication(config),
-      "node.checkup": (params) => check(params?.thorough ?? false),
+      "node.checkup": (params) => check(params?.thorough ?? false, params?.scans ?? true),
     }),
   };
 }
