@@ -65,7 +65,9 @@ repair_cache() {
     rm -f -- "$runtime"
     die "This file is for $machine, but this host is $(uname -m): use the file for that CPU"
   }
-  rm -rf -- "$stamp" "$program" "$DENO_DIR"
+  rm -rf -- "$stamp" "$program"
+  # A running agent of any version starts its workers by its link to the runtime; see launch.sh.
+  find "$DENO_DIR" -mindepth 1 -maxdepth 1 ! -name 'deno-*' -exec rm -rf {} + 2>/dev/null
   unpack "$program" "$program_sum" 644 "$runtime_size" "$program_size"
   fresh=$cache/.new.$$
   describe_files >"$fresh" && mv -f "$fresh" "$stamp" || die "Cannot write \"$stamp\""

@@ -237,10 +237,8 @@ function warningsOf(
   const remedy = complete === undefined
     ? ""
     : `. To restore them too, use --backup ${complete.name}`;
-  // XtraBackup's files of such a table are stored as they were, and its changes are not replayed.
-  const loss = backup.method === "xtrabackup"
-    ? "INCOMPLETE, empty or unreadable, because the backup has no consistent copy of their rows"
-    : "EMPTY, because the backup lacks their rows";
+  // XtraBackup stores such a table as it was, and the replay can write to it through a MERGE table.
+  const loss = "EMPTY, INCOMPLETE or unreadable, because the backup lacks their rows";
   const selection = describeSelection(tables).join(" ");
   const drill = drills.findLast(({ applier }) => !applier) ?? drills.at(-1);
   const drillRisk = drill?.applier ? "the replay may fail" : "a drill failed";

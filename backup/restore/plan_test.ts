@@ -253,11 +253,11 @@ Deno.test("settings change at the right transaction, and an older backup gets th
   assert.match((await archive.plan(time(2))).warnings.join(), /this host's option file/);
 });
 
-Deno.test("the plan for a partial backup calls a table empty only if a clone has emptied it", async () => {
+Deno.test("the plan for a partial backup names the tables that it lacks, and a complete backup", async () => {
   const excluded = [{ schema: "shop", name: "audit", engine: "ARCHIVE" }];
-  for (const [method, state] of [["clone", "EMPTY"], ["xtrabackup", "INCOMPLETE"]]) {
+  for (const method of ["clone", "xtrabackup"]) {
     await using archive = await archived({ newest: { method, excluded } });
     const { warnings } = await archive.plan({});
-    assert.match(warnings.join(), new RegExp(`restored ${state}, .* shop.audit .* --backup b2`));
+    assert.match(warnings.join(), /EMPTY, INCOMPLETE .* shop.audit .* --backup b2/);
   }
 });

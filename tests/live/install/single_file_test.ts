@@ -128,6 +128,20 @@ Deno.test("a start removes files that an interrupted start left more than an hou
   });
 });
 
+Deno.test("unpacking keeps the link by which a running agent starts its workers", async () => {
+  await withDirectory(async (directory) => {
+    const env = { XENON_HOME: directory };
+    await start(built, ["agent", "--help"], env);
+    const runtime = names(directory).find((name) => name.startsWith("deno-"));
+    const link = `${directory}/code-${Deno.uid()}/${runtime}/xenon`;
+    assert.ok(existsSync(link));
+    // Another version has no stamp either.
+    Deno.removeSync(`${directory}/${names(directory).find((name) => name.startsWith("verified-"))}`);
+    assert.equal((await start(built, ["version"], env)).code, 0);
+    assert.ok(existsSync(link));
+  });
+});
+
 Deno.test("a cache directory that cannot be created is reported with a remedy", async () => {
   const ended = await start(built, ["version"], { XENON_HOME: "/dev/null/xenon" });
   assert.equal(ended.code, 126);
