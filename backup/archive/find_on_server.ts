@@ -1,10 +1,13 @@
 /** Continues a search in the binary logs of running servers, for the transactions that the archive lacks. */
+import { exponentialSearch } from "../../lib/exponential_search.ts";
 import type { LogFile } from "../../mysql/binary_log/log_file.ts";
 import { readPreviousGtids } from "../../mysql/binary_log/previous_gtids.ts";
 import type { Connection } from "../../mysql/client/client.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
 import {
   contains,
   emptySet,
+  formatLine,
   type GtidSet,
   intersect,
   isEmpty,
@@ -12,6 +15,7 @@ import {
   subtract,
   union,
 } from "../../mysql/gtid.ts";
+import type { Query } from "../../mysql/sql/rows.ts";
 import {
   type Found,
   type FoundInArchive,
@@ -24,6 +28,8 @@ import { findMemberLogs, type MemberLog, type Members } from "./member_logs.ts";
 import { firstCommit, firstFile, readGtidSets, ServerLog } from "./server_log.ts";
 
 const limits = { deadlineMs: 60_000 };
+/** ER_ERROR_WHEN_EXECUTING_COMMAND. */
+const noSuchLog = 1220;
 
 /** Where a search continues if the primary's binary log begins too late. */
 export interface Earlier {
@@ -76,12 +82,12 @@ async function searchLog(
   const query = (sql: string) => connection.query(sql, limits);
   let { matches, limited } = found;
   let bytesAhead = 0;
-  let name = await firstFile(await connect(), executed) ?? "";
-  for (; !isEmpty(rest); name = numbered(name, -1)) {
-    const previous = parse(await readPreviousGtids(query, name) ?? "");
+  let from = await firstFile(await connect(), executed) ?? "";
+  while (!isEmpty(rest)) {
+    const { name, previous } = await lastFile(query, from, (before) => !contains(before, rest));
+    from = numbered(name, -1);
     const gtids = subtract(rest, previous);
     rest = intersect(rest, previous);
-    if (isEmpty(gtids)) continue;
     const excluded = subtract(executed, gtids);
     const startsAt = await firstCommit(await connect(), excluded) ?? Infinity;
     if (startsAt > search.until) continue;
@@ -144,13 +150,45 @@ export async function precedingIn(
 ): Promise<GtidSet> {
   await using connection = await connect();
   const query = (sql: string) => connection.query(sql, limits);
-  let name = await firstFile(await connect(), executed) ?? "";
-  for (let before = executed; !isEmpty(intersect(before, gtids)); name = numbered(name, -1)) {
-    before = union(parse(await readPreviousGtids(query, name) ?? ""), purged);
-    if (!isEmpty(intersect(before, range))) continue;
-    if (await beginsBefore(connect, before, since)) return before;
-  }
-  return emptySet;
+  if (isEmpty(intersect(executed, gtids))) return emptySet;
+  // Files without a transaction have the same set, and the server reads through all of them to answer.
+  const answers = new Map<string, Promise<boolean>>();
+  const isEarlier = (before: GtidSet) => {
+    if (!isEmpty(intersect(before, range))) return false;
+    const key = formatLine(before);
+    if (!answers.has(key)) answers.set(key, beginsBefore(connect, before, since));
+    return answers.get(key)!;
+  };
+  const last = await firstFile(await connect(), executed) ?? "";
+  const { previous } = await lastFile(query, last, (previous) => {
+    const before = union(previous, purged);
+    return isEmpty(intersect(before, gtids)) || isEarlier(before);
+  });
+  const before = union(previous, purged);
+  return await isEarlier(before) ? before : emptySet;
+}
+
+/**
+ * The last file up to `from` whose Previous_gtids pass, as must those of all earlier files. The account may
+ * not list the files, so the search can reach one that is purged.
+ */
+async function lastFile(
+  query: Query,
+  from: string,
+  passes: (previous: GtidSet) => boolean | Promise<boolean>,
+): Promise<{ readonly name: string; readonly previous: GtidSet }> {
+  const found = await exponentialSearch(async (steps) => {
+    const name = numbered(from, -steps);
+    const logged = await readPreviousGtids(query, name).catch((error) => {
+      if (error instanceof DatabaseError && error.errno === noSuchLog) return error;
+      throw error;
+    });
+    if (logged instanceof DatabaseError) return logged;
+    const previous = parse(logged ?? "");
+    return await passes(previous) ? { name, previous } : null;
+  });
+  if (found instanceof DatabaseError) throw found;
+  return found;
 }
 
 async function beginsBefore(connect: () => Promise<Connection>, excluded: GtidSet, at: number) {

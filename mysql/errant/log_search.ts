@@ -3,6 +3,7 @@
  * for encrypted and compressed logs and needs no access to the data directory.
  */
 import { Buffer } from "node:buffer";
+import { exponentialSearch } from "../../lib/exponential_search.ts";
 import { magic } from "../binary_log/events.ts";
 import { integer, type Row, text } from "../sql/rows.ts";
 import { contains, type GtidSet, intersect, isEmpty, parse, subtract } from "../gtid.ts";
@@ -37,10 +38,16 @@ export async function searchLog(search: LogSearch): Promise<void> {
   const files = (await ask("SHOW BINARY LOGS")).map((row) => text(row, "Log_name"));
   const scan = new Scan(search);
   if (hint !== null && files.includes(hint.file)) await scan.read(hint);
-  for (const file of files.toReversed()) {
-    if (isEmpty(scan.left)) return;
-    const before = parse(await readPreviousGtids(ask, file) ?? "");
-    if (contains(before, scan.left)) continue;
+  for (let last = files.length - 1; last >= 0 && !isEmpty(scan.left);) {
+    // It passes over the files that begin after all of them.
+    const { index, before } = await exponentialSearch(async (steps) => {
+      const index = last - steps;
+      const before = parse(index < 0 ? "" : await readPreviousGtids(ask, files[index]!) ?? "");
+      return contains(before, scan.left) ? null : { index, before };
+    });
+    const file = files[index];
+    if (file === undefined) return;
+    last = index - 1;
     await scan.read({ file, position: magic.length }, before);
     scan.left = intersect(scan.left, before);
   }

@@ -174,7 +174,9 @@ async function findUnarchived(site: Site): Promise<void> {
   const { server, repository } = site;
   const remove = (rows: number) => `DELETE FROM shop.a LIMIT ${rows}`;
   const { at } = await commit(site, remove(2));
-  await server.sql(remove(3), "FLUSH BINARY LOGS", "FLUSH BINARY LOGS", remove(4), remove(5));
+  // The search passes over these files, and looks beyond the first one meanwhile.
+  const emptyFiles = Array(20).fill("FLUSH BINARY LOGS");
+  await server.sql(remove(3), ...emptyFiles, remove(4), remove(5));
   const counts = async (more: Partial<Search>) => {
     const search = {
       table: "shop.a",
