@@ -260,6 +260,9 @@ function hintsFor(
       : [],
     ...undoable.length > 0 ? [`To reverse ${subject}: xenon undo ${reversed}`] : [],
     ...canRestore ? [`To restore the state before it: xenon restore --before ${gtid}`] : [],
+    ...isSingle && !canRestore && history !== null
+      ? ["It is not archived yet. For the restore command, repeat the search when it is."]
+      : [],
     ...isSingle || summary || undoable.length < 2 ? [] : [
       "To undo many transactions at once, omit --min-rows and --text, or see xenon undo --help.",
     ],

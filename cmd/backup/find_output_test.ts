@@ -49,6 +49,7 @@ Deno.test("the hint names a transaction only if no other matches", () => {
   assert.deepEqual(hintsOf([update(7, 9, { reversible: false })]), [restore]);
   assert.deepEqual(hintsOf([update(7, 9, { serverVersion: "5.7.44-log" })]), [restore]);
   assert.deepEqual(hintsOf([update(7, 9, { history: null })]), [`xenon undo ${uuid}:7`]);
+  assert.match(outputOf([update(7, 9, { history: null })]).text ?? "", /not archived yet/);
   const general = ["xenon undo GTID", "xenon restore --before GTID"];
   assert.deepEqual(hintsOf([update(7, 9), update(8, 1)]), general);
   assert.deepEqual(hintsOf([update(7, 9)], true), general);

@@ -42,6 +42,7 @@ export class Follower {
   /** What the leader reported last, and when. */
   #copied: { readonly status: RepositoryStatus; readonly at: number } | null = null;
   #access = { key: "", nextAt: 0, error: null as string | null };
+  #mismatch: string | null = null;
   #filled: GtidSet = emptySet;
   readonly #options: FollowerOptions;
 
@@ -51,7 +52,7 @@ export class Follower {
 
   /** Why this member cannot use the leader's repository. */
   get accessError(): string | null {
-    return this.#access.error;
+    return this.#mismatch ?? this.#access.error;
   }
 
   /** The time since the leader's last report. */
@@ -66,13 +67,15 @@ export class Follower {
   /** Stores the leader's status. `location` is this member's repository. */
   copy({ repository, committed }: BackupStatus, location: string): void {
     if (repository?.location !== location) {
-      const error = `the primary's repository is ${repository?.location ?? "not configured"}: ` +
+      this.#mismatch = `the primary's repository is ${repository?.location ?? "not configured"}: ` +
         "give all members the same [repository] section";
-      this.#access = { key: "", nextAt: 0, error };
+      this.#access = { key: "", nextAt: 0, error: null };
       this.#copied = null;
-    } else if (committed !== null) {
-      this.#copied = { status: repository, at: this.#options.clock.now() };
+      return;
     }
+    // `backup setup` configures the members one after the other.
+    this.#mismatch = null;
+    if (committed !== null) this.#copied = { status: repository, at: this.#options.clock.now() };
   }
 
   status(location: string): RepositoryStatus {
