@@ -136,7 +136,9 @@ Deno.test("unpacking keeps the link by which a running agent starts its workers"
     const link = `${directory}/code-${Deno.uid()}/${runtime}/xenon`;
     assert.ok(existsSync(link));
     // Another version has no stamp either.
-    Deno.removeSync(`${directory}/${names(directory).find((name) => name.startsWith("verified-"))}`);
+    Deno.removeSync(
+      `${directory}/${names(directory).find((name) => name.startsWith("verified-"))}`,
+    );
     assert.equal((await start(built, ["version"], env)).code, 0);
     assert.ok(existsSync(link));
   });
