@@ -239,7 +239,7 @@ function view(words: Words, state: State): ServerView {
     ...words.given.has("acknowledged") ? { acknowledged: positionOf(words, "acknowledged") } : {},
     receivingFrom: from === undefined ? null : `${from}:3306`,
     logEnd: words.given.get("logEnd") ?? null,
-    logEndAt: number(words, "logEndAt", 0),
+    logEndAt: number(words, "logEndAt", -Infinity),
     caughtUp: words.given.has("caughtUp"),
     unapplied: number(words, "unapplied", 0),
     applying: null,
