@@ -35,6 +35,9 @@ import { checkOptionErrors, checkVariables } from "./variables.ts";
 import { comparedVariables } from "./variable_differences.ts";
 import { checkPasswordExpiry } from "./password_expiry.ts";
 
+/** A failover has about one second. */
+export const slowGreetingMs = 500;
+
 /** A check returns null if it does not apply. */
 type Checks<Facts> = Partial<
   Record<CheckName, (facts: Facts) => Result | readonly Result[] | null>
@@ -63,9 +66,8 @@ const serverChecks: Checks<LoggedIn> = {
   setting: ({ server, options, config }) => checkVariables(server, options, config),
   option_invalid: ({ server, options: { file, errors = [] } }) =>
     checkOptionErrors(errors, file, [...server.variables.keys()]),
-  // A failover has about one second.
   login_slow: ({ greetingMs, server: { listenAddress } }) =>
-    greetingMs > 500
+    greetingMs > slowGreetingMs
       ? slowLogin(greetingMs, undefined, listenAddress.skipsNames)
       : passed("new logins are fast"),
   server_unfit: ({ server }) =>

@@ -2,10 +2,12 @@
 import type { Config } from "../../../config/config_shape.ts";
 import { isLoopback } from "../../../config/endpoint.ts";
 import type { LoginFacts, OptionFiles } from "../../../diagnosis/checks/host_facts.ts";
+import { slowGreetingMs } from "../../../diagnosis/checks/host.ts";
 import { isSameValue } from "../../../diagnosis/checks/variables.ts";
 import { readOwnLines } from "../../../../mysql/server/option_files.ts";
 import { DatabaseError } from "../../../../mysql/client/client_error.ts";
 import { explainRefusal, missingSocketAdvice } from "../../../../mysql/client/login.ts";
+import { stopwatch } from "../../../../lib/real_clock.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import {
   findOptionErrors,
@@ -29,11 +31,17 @@ export async function readServerSettings(
   location: ServerLocation,
   scanMs: number,
 ): Promise<LoginFacts> {
-  const begunAt = performance.now();
-  let greetingMs = 0;
+  let greetingMs = Infinity;
+  const logIn = () => {
+    const elapsed = stopwatch();
+    return connectAsAgent(config, { greeted: () => greetingMs = Math.min(greetingMs, elapsed()) });
+  };
   try {
-    const greeted = () => greetingMs = performance.now() - begunAt;
-    await using connection = await connectAsAgent(config, { greeted });
+    await using connection = await logIn();
+    // One login that is a little slow may have met a moment of load.
+    if (greetingMs > slowGreetingMs && greetingMs < 4 * slowGreetingMs) {
+      await using _second = await logIn().catch(() => null);
+    }
     const query = (sql: string) => connection.query(sql, { deadlineMs: queryMs });
     const plugins = await query("SHOW PLUGINS");
     const expiries = await readPasswordExpiries(query, config.replication.user).catch(() => null);
