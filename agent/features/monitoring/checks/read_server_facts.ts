@@ -38,7 +38,7 @@ export async function readServerSettings(
   };
   try {
     await using connection = await logIn();
-    // One login that is a little slow may have met a moment of load.
+    // A brief load can delay one login. Repeating a very slow one would exceed the caller's deadline.
     if (greetingMs > slowGreetingMs && greetingMs < 4 * slowGreetingMs) {
       await using _second = await logIn().catch(() => null);
     }

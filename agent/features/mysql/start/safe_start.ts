@@ -191,7 +191,6 @@ export class SafeStart {
     const { config, query, state, node, reportFindings, clock, date } = this.#options;
     if (!isManaged(state().durable)) {
       this.#wasSafe = false;
-      this.#completed = null;
       reportFindings("start", []);
       if (server === null || !this.#mayDefer) return;
       this.#mayDefer = false;
