@@ -174,9 +174,9 @@ function claimOf(
     return session.kind === "outsider" ? "outsider" : "presumed";
   }
   const denies = reply.receivingFrom === null;
-  if (reply.sentAt >= session.since + periods.report * config.electionMs) {
-    return denies ? "outsider" : "own";
-  }
+  // A reply without an age can be that of a poll up to `latePollMs` old.
+  const reportMs = Math.max(periods.report * config.electionMs, latePollMs);
+  if (reply.sentAt >= session.since + reportMs) return denies ? "outsider" : "own";
   const isKnown = clones.includes(loginOf(session)) && hasAnswered(config, state, voter);
   return denies && isKnown ? "outsider" : "presumed";
 }

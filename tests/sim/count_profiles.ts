@@ -81,6 +81,8 @@ function minimumChanges(cluster: SimCluster, leader: SimAgent, { random }: Exten
 /** A replica of the leader's server that is no member, and what the agent does about it. */
 class Outsider {
   condition: "acknowledges" | "hangs" | "gone" = "acknowledges";
+  /** The polls after which commits waited for more than the voters' acknowledgements. */
+  raises = 0;
 
   constructor({ cluster, flaws }: ExtendedRun, leader: SimAgent, identity: Partial<Dump> = {}) {
     const server = cluster.servers[leader.index]!;
@@ -111,7 +113,9 @@ class Outsider {
       ));
       if (this.condition !== "gone") dumps.push(own);
       memory = withDumps(config, state, next, { dumps, at: leader.localNow() });
-      server.setSurplus(surplusOf(flaws.outsiders?.(memory) ?? memory));
+      const surplus = surplusOf(flaws.outsiders?.(memory) ?? memory);
+      if (surplus > 0) this.raises++;
+      server.setSurplus(surplus);
       clock.after(50, poll);
     };
     acknowledge();
@@ -138,6 +142,45 @@ function partition(later: Outsider["condition"]): RunOptions {
   });
 }
 
+/** A clone takes over the session of a voter, which still answers heartbeats. */
+function clonedVoter(when: "poll is current" | "poll is late"): RunOptions {
+  return healthy(3, (cluster, leader, run) => {
+    const original = (leader.index + 1) % 3;
+    const server = cluster.servers[original]!;
+    const { network, clock } = cluster;
+    const isLate = when === "poll is late";
+    server.pollIsLate = isLate;
+    const open = network.firewalls.add("cutMysqlPort", { client: original, host: leader.index });
+    clock.run(clock.now + (isLate ? 200 : 4000));
+    new Outsider(run, leader, { serverUuid: server.origin, accountOf: nameOf(original) as NodeId });
+    if (isLate) clock.run(clock.now + run.random.between(2200, 2800));
+    server.pollIsLate = false;
+    clock.run(clock.now + 2000);
+    open();
+    cutOff(cluster, leader);
+  });
+}
+
+/** A voter reconnects, while its last poll still shows it without a source. */
+function reconnectsInLatePoll(cluster: SimCluster, leader: SimAgent, run: ExtendedRun): void {
+  const voter = cluster.servers[(leader.index + 1) % 3]!;
+  const { network, clock } = cluster;
+  const outsider = new Outsider(run, leader);
+  outsider.condition = "gone";
+  const open = network.firewalls.add("cutMysqlPort", { client: voter.index, host: leader.index });
+  clock.run(clock.now + 4000);
+  voter.pollIsLate = true;
+  outsider.raises = 0;
+  open();
+  within(cluster, 10, "the voter's new session", () => voter.upstream !== null);
+  clock.run(clock.now + run.random.between(2200, 2800));
+  if (outsider.raises > 0) {
+    throw new Violation("countKept", `the session of ${nameOf(voter.index)} raised the wait count`);
+  }
+  voter.pollIsLate = false;
+  demandWrites(cluster);
+}
+
 export const countProfiles = {
   shrinksToPair: healthy(3, shrinksToPair),
   minimumChanges: healthy(2, minimumChanges),
@@ -160,16 +203,7 @@ export const countProfiles = {
     outsider.condition = run.random.pick(["hangs", "hangs", "gone"] as const);
     demandWrites(cluster);
   }),
-  /** A clone has taken over the session of a voter, which still answers heartbeats. */
-  clonedVoter: healthy(3, (cluster, leader, run) => {
-    const original = (leader.index + 1) % 3;
-    const { origin } = cluster.servers[original]!;
-    const { network, clock } = cluster;
-    const open = network.firewalls.add("cutMysqlPort", { client: original, host: leader.index });
-    clock.run(clock.now + 4000);
-    new Outsider(run, leader, { serverUuid: origin, accountOf: nameOf(original) as NodeId });
-    clock.run(clock.now + 2000);
-    open();
-    cutOff(cluster, leader);
-  }),
+  clonedVoter: clonedVoter("poll is current"),
+  clonedInLatePoll: clonedVoter("poll is late"),
+  reconnectsInLatePoll: healthy(3, reconnectsInLatePoll),
 } satisfies Record<string, RunOptions>;

@@ -75,4 +75,16 @@ export const countBugs: readonly InjectedBug[] = [
     "clonedVoter",
     (memory) => ({ ...memory, sessions: memory.sessions.map((one) => ({ ...one, kind: "own" })) }),
   ),
+  {
+    name: "a poll from before a clone's session confirms that session",
+    options: { ...countProfiles.clonedInLatePoll, core: withoutFields("pollAgeMs") },
+    foundBy: ["acknowledgedIsKept"],
+    seedsMax: 10,
+  },
+  {
+    name: "a poll from before a voter's session makes that session an outsider",
+    options: { ...countProfiles.reconnectsInLatePoll, core: withoutFields("pollAgeMs") },
+    foundBy: ["countKept"],
+    seedsMax: 10,
+  },
 ];

@@ -10,6 +10,8 @@ export class ServerFaults {
   rollsBack = false;
   /** It works, but has not answered a poll for busy-timeout. */
   overloaded = false;
+  /** The agent's poll has no answer yet, and has not reached its deadline. */
+  pollIsLate = false;
   /** Until then, any operation may take minutes. */
   slowUntil = 0;
   /** Changing the source does not complete. */

@@ -47,6 +47,7 @@ export class Watch {
   readonly #agent: Watched;
   #view = UNSEEN_SERVER;
   #viewSentAt = -Infinity;
+  #polledAt = -Infinity;
   #committedSeen = -1;
   #blockedSince = Infinity;
   #ineligibleUntil = -Infinity;
@@ -82,6 +83,8 @@ export class Watch {
     const { clock, hook } = this.#environment;
     const { server, flaws } = this.#environment.site;
     if (this.#awaitsFirstAnswer()) return this.#agent.seen({ ...UNSEEN_SERVER, busy: true });
+    if (server.pollIsLate) return this.#datePreviousPoll();
+    this.#polledAt = this.#agent.now();
     const stuck = server.commitsWait && server.committed === this.#committedSeen;
     this.#blockedSince = stuck ? Math.min(this.#blockedSince, clock.now) : Infinity;
     this.#committedSeen = server.committed;
@@ -106,6 +109,13 @@ export class Watch {
     }
     if (blocked && this.#agent.leads() !== null && !flaws.neverNudges) this.#nudge();
     this.keepFollowing();
+  }
+
+  /** Other views have no time, so that they need not be sent at every poll. */
+  #datePreviousPoll(): void {
+    if (this.#view.logEndAt !== Infinity) return;
+    this.#view = { ...this.#view, logEndAt: this.#polledAt };
+    this.#agent.seen(this.#view);
   }
 
   #isHung(): boolean {
