@@ -162,6 +162,10 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
           screen.progress(progressLine(page.job));
         }
       },
+      onOutage() {
+        const limit = formatSeconds(outageMsMax / 1_000);
+        if (!quiet) screen.line(`The agent does not respond; waiting up to ${limit} for it`);
+      },
     });
     if ("ok" in result) return outcomeOf(result.ok, problems, names);
     const message = `no response for ${outageMsMax / 1_000} s`;

@@ -196,6 +196,28 @@ Deno.test("followJob() detaches on Ctrl-C and shows how to reattach", async () =
   assert.match(outcome.stdout, /still running\. To reattach: xenon jobs follow 7/);
 });
 
+Deno.test("followJob() says once that it waits for an agent that has stopped responding", async () => {
+  const { cluster: agent } = agentWith(lines, {});
+  const { screen, context } = stage();
+  let calls = 0;
+  const cluster: Cluster = {
+    local: agent.local,
+    call: (endpoint, question) =>
+      question.method === "jobs.read" && calls++ > 0
+        ? Promise.resolve({ failed: { kind: "unreachable", message: "refused" } })
+        : agent.call(endpoint, question),
+  };
+  const env = { ...context.env, now: () => calls * 250 };
+  await assert.rejects(
+    followJob(cluster, { number: 7, context: { ...context, env } }),
+    /no response for 30 s/,
+  );
+  assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), [
+    ...lines.slice(0, 2),
+    "The agent does not respond; waiting up to 30 s for it",
+  ]);
+});
+
 Deno.test("progressLine() omits unknown values", () => {
   const progress = { bytesDone: 1_500, bytesTotal: null, bytesPerSecond: 0, etaSeconds: null };
   assert.equal(progressLine({ ...running, progress }), "1.5 KB processed");

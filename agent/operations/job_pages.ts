@@ -9,6 +9,8 @@ import {
 } from "../transport/rpc/calls.ts";
 
 const pollMs = 250;
+/** A shorter outage needs no message. */
+const noticedOutageMs = 2_000;
 /** Begins each line with a reason for a job's refusal. The job's message ends with all of them. */
 const problemPrefix = "problem: ";
 const problemLengthMax = 800;
@@ -29,6 +31,8 @@ export interface JobReader {
   sleep(ms: number): Promise<void>;
   /** Gets each line once. `dropped` counts the preceding lines that the agent no longer has. */
   onPage(page: JobPage, dropped: number): void;
+  /** Called once for each outage of the agent that a user would notice. */
+  onOutage?(): void;
 }
 
 /** Returns the job that has ended, in any state, or the last failed call. */
@@ -40,12 +44,16 @@ export async function readJobToEnd(
   let params = { number, from: 0 };
   let answeredAt = reader.now();
   let exists = false;
+  let isNoticed = false;
   for (;; await reader.sleep(pollMs)) {
     const answer = await callPeer(peers, node, { method: "jobs.read", params, deadlineMs });
     if ("failed" in answer) {
       const mayRecover = exists || isUnreachable(answer.failed) || isError(answer.failed, "busy");
-      if (mayRecover && reader.now() - answeredAt < outageMsMax) continue;
-      return answer;
+      const outageMs = reader.now() - answeredAt;
+      if (!mayRecover || outageMs >= outageMsMax) return answer;
+      if (outageMs >= noticedOutageMs && !isNoticed) reader.onOutage?.();
+      isNoticed = outageMs >= noticedOutageMs;
+      continue;
     }
     const { job, from, lines } = answer.ok;
     reader.onPage(answer.ok, Math.max(0, from - params.from));
@@ -53,6 +61,7 @@ export async function readJobToEnd(
     params = { number: job.number, from: from + lines.length };
     answeredAt = reader.now();
     exists = true;
+    isNoticed = false;
   }
 }
 
