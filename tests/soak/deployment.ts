@@ -1,7 +1,8 @@
 /**
  * The system under the soak test: three Debian hosts that are set up as in the manual, with TLS, a
- * virtual IP and an encrypted S3 repository, HAProxy on a client host, and one spare host. The
- * cluster has a gigabyte of data, the objects of an aged one, and 1,000 idle connections.
+ * virtual IP and an encrypted S3 repository, HAProxy on a client host, a spare host and an unmanaged
+ * replica. The cluster has a gigabyte of data, a MyISAM table, the objects of an aged cluster, and 1,000
+ * idle connections.
  */
 import assert from "node:assert/strict";
 import type { Target } from "../../bench/clients/loads.ts";
@@ -16,6 +17,9 @@ import { workloadSchema } from "../../sandbox/workload.ts";
 import { type Haproxy, haproxyUserFlags, startHaproxy } from "../lab/clients/haproxy.ts";
 import { type DebianHost, DebianHosts } from "../live/install/debian_hosts.ts";
 import { loadData } from "./heavy_load.ts";
+import { myisamSchema } from "./myisam_writer.ts";
+import { unloggedSchema } from "./unlogged_writes.ts";
+import { startUnmanagedReplica } from "./unmanaged_replica.ts";
 
 const idleConnections = 1_000;
 const pendingSeconds = 60;
@@ -26,6 +30,8 @@ export class Deployment {
   members: readonly DebianHost[];
   /** HAProxy's write port, and the application's account. */
   readonly target: Target;
+  /** The last output of `xenon why`, as JSON. */
+  lastAdvice = "";
   #proxy: Haproxy | null = null;
   #idle: AsyncDisposable | null = null;
 
@@ -39,7 +45,7 @@ export class Deployment {
   static async start(stack: AsyncDisposableStack): Promise<Deployment> {
     const { program, missing } = await findS3Server("seaweedfs");
     assert.ok(missing === null, `${missing}`);
-    const hosts = stack.use(await DebianHosts.open(4, undefined, diskMegabytes));
+    const hosts = stack.use(await DebianHosts.open(5, undefined, diskMegabytes));
     const s3 = stack.use(await S3Server.start(program, "seaweedfs", hosts.network.ownAddress));
     return new Deployment(hosts, s3);
   }
@@ -57,6 +63,10 @@ export class Deployment {
     return this.hosts.host(3);
   }
 
+  get unmanaged(): DebianHost {
+    return this.hosts.host(5);
+  }
+
   xenon(command: string): Promise<string> {
     return this.longLived.must(`xenon ${command}`);
   }
@@ -71,6 +81,15 @@ export class Deployment {
       }
       return null;
     }, "there is no primary");
+  }
+
+  /** The command, if `xenon why` advises a rebuild of that host. */
+  async advisedRebuild(host: DebianHost): Promise<string | null> {
+    await this.longLived.run("xenon why -o json >why.json");
+    this.lastAdvice = Deno.readTextFileSync(this.longLived.systemd.path("/root/why.json"));
+    const advice: readonly { node: string; fix?: string }[] = JSON.parse(this.lastAdvice).advice;
+    return advice.find(({ node, fix }) => node === host.id && fix?.includes("rebuildme"))?.fix ??
+      null;
   }
 
   /** Opens the idle connections through the virtual IP, unless the primary still has them. */
@@ -96,12 +115,12 @@ export class Deployment {
       await this.xenon(`invite ${spare.address} -o json`),
       `--replace ${dead.address}`,
     );
-    this.members = this.hosts.all.slice(1);
+    this.members = this.hosts.all.slice(1, 4);
     this.#proxy?.reload(await this.#proxyConfig());
   }
 
   async #install(): Promise<void> {
-    for (const host of this.hosts.all) {
+    for (const host of this.hosts.all.slice(0, 4)) {
       await host.must("apt-get install ./xenon_*.deb");
       // The hosts have no access to a package mirror.
       for (const path of ["/usr/bin/age", "/usr/bin/age-keygen"]) {
@@ -117,7 +136,9 @@ export class Deployment {
     );
     for (const host of others) await join(host, invitation);
     const { host } = await this.primary();
-    writePrivate(host, "/root/schema.sql", workloadSchema(this.target).join(";\n"));
+    await startUnmanagedReplica(this.unmanaged, { primary: host, address: vip });
+    const schema = [...workloadSchema(this.target), myisamSchema, unloggedSchema];
+    writePrivate(host, "/root/schema.sql", schema.join(";\n"));
     await host.must("mysql <schema.sql");
     await this.xenon(
       "cluster set max_connections=2500 innodb_redo_log_capacity=256M partial_revokes=ON",

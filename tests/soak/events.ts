@@ -6,6 +6,7 @@ import type { DebianHost } from "../live/install/debian_hosts.ts";
 import type { Deployment } from "./deployment.ts";
 import { largeTransaction, longAlter, overload } from "./heavy_load.ts";
 import { revertHost } from "./revert.ts";
+import { writeUnlogged } from "./unlogged_writes.ts";
 
 export interface SoakEvent {
   readonly name: string;
@@ -13,6 +14,8 @@ export interface SoakEvent {
   readonly changesPrimary: "never" | "if it is the target" | "always";
   readonly restartsAgent?: boolean;
   readonly needsPrimary?: boolean;
+  /** The warning that it must cause. Otherwise that warning is a false alarm. */
+  readonly warning?: string;
   run(target: DebianHost, deployment: Deployment): Promise<unknown>;
 }
 
@@ -73,6 +76,13 @@ export const events: readonly SoakEvent[] = [
   { name: "large transaction", changesPrimary: "never", needsPrimary: true, run: largeTransaction },
   { name: "long ALTER", changesPrimary: "never", needsPrimary: true, run: longAlter },
   { name: "overload", changesPrimary: "never", needsPrimary: true, run: overload },
+  {
+    name: "unlogged writes",
+    changesPrimary: "never",
+    needsPrimary: true,
+    warning: "unlogged_writes",
+    run: writeUnlogged,
+  },
   {
     name: "reboot",
     changesPrimary: "if it is the target",

@@ -10,7 +10,7 @@ import { rmSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { type Results, sysbenchLoad } from "../../bench/clients/loads.ts";
 import { print } from "../../bench/measure.ts";
-import { assertSafe } from "../../sandbox/safety.ts";
+import { assertSafe, catchUp } from "../../sandbox/safety.ts";
 import { waitFor } from "../../sandbox/wait.ts";
 import { probesName, tableName } from "../../sandbox/workload.ts";
 import { succeeded } from "../../lib/process.ts";
@@ -23,6 +23,9 @@ import { whyMissing } from "../programs.ts";
 import { agentOf, Deployment } from "./deployment.ts";
 import { events, powerFailure, replacement, shuffledEvents, type SoakEvent } from "./events.ts";
 import { jobMs, largeTable } from "./heavy_load.ts";
+import { myisamTable, MyisamWriter } from "./myisam_writer.ts";
+import { unloggedTable } from "./unlogged_writes.ts";
+import { extraGtidsOf } from "./unmanaged_replica.ts";
 import { describeUse, memoryOverTime, type Sample, useByRole, usesOf } from "./resource_use.ts";
 
 const recoveryMs = 180_000;
@@ -31,7 +34,7 @@ const waitUntilHealthy = `xenon status --wait --timeout ${recoveryMs / 1_000}`;
 const writesPerSecond = 50;
 /** Five seconds of the load, so that a late failover is counted for the event that caused it. */
 const writesBetweenEvents = 5 * writesPerSecond;
-/** No event makes the members differ, or hides one from the clients. */
+/** Unless the event names one of them, it leaves the members equal and visible to the clients. */
 const falseAlarms = "objects_differ|unlogged_writes|events_disabled|load_balancer_missing";
 
 interface Run {
@@ -91,6 +94,7 @@ async function soak(
   await waitUntilArchived(deployment, jobMs);
   const load = sysbenchLoad(deployment.target, writesPerSecond);
   const { results } = load;
+  await using myisam = new MyisamWriter(deployment.target);
   const failures = {
     needlessFailovers: 0,
     needlessKills: 0,
@@ -112,12 +116,16 @@ async function soak(
     await runEvents(run, minutes, chosen);
     const own = run.samples.filter(({ id }) => id === deployment.longLived.name);
     agentProcesses = new Set(own.map(({ invocation }) => invocation)).size;
+    await closeMyisamTable(deployment, myisam);
     await runEvent(run, powerFailure, (await deployment.primary()).host);
   } finally {
     await load[Symbol.asyncDispose]();
     report(run);
   }
-  await checkWrites(deployment, results);
+  await checkWrites(deployment, tableName, results.succeeded.map(({ number }) => number));
+  await checkWrites(deployment, myisamTable, myisam.acknowledged);
+  print(`${results.failed.length} client errors`);
+  await checkUnmanaged(deployment);
   await checkRestore(deployment);
   const { name } = deployment.longLived;
   assert.equal(
@@ -127,6 +135,15 @@ async function soak(
   );
   const memoryGrows = usesOf(run.samples).some(({ grows }) => grows);
   return memoryGrows || Object.values(failures).some((count) => count > 0) ? 1 : 0;
+}
+
+/** A power failure of all hosts can lose the rows of an open MyISAM table, as the manual says. */
+async function closeMyisamTable(deployment: Deployment, writer: MyisamWriter): Promise<void> {
+  await writer[Symbol.asyncDispose]();
+  await catchUp((await deployment.primary()).host, deployment.members, recoveryMs / 1_000);
+  for (const host of deployment.members) {
+    await host.must(`mysql -e 'FLUSH LOCAL TABLES ${myisamTable}'; sync -f /var/lib/mysql`);
+  }
 }
 
 async function runEvents(run: Run, minutes: number, chosen: readonly SoakEvent[]): Promise<void> {
@@ -181,6 +198,10 @@ async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise
   const kills = await collectKills(run);
   const mayKill = event.changesPrimary === "if it is the target" && onPrimary;
   if (!mayKill) failures.needlessKills += kills;
+  if (event.warning) {
+    const warnings = { pattern: event.warning, label: "expected", seen: run.alarms };
+    assert.ok(await collectLines(deployment, warnings) > 0, `No agent logged ${event.warning}`);
+  }
   const alarms = { pattern: falseAlarms, label: "FALSE ALARM", seen: run.alarms };
   failures.falseAlarms += await collectLines(deployment, alarms);
   const seconds = Math.round((performance.now() - startedAt) / 1_000);
@@ -206,6 +227,7 @@ async function recover({ deployment, results, samples, failures }: Run): Promise
     await deployment.longLived.must(waitUntilHealthy);
   }
   await deployment.restoreConnections();
+  await catchUp((await deployment.primary()).host, [deployment.unmanaged], jobMs / 1_000);
   for (const host of deployment.members) samples.push(await sampleAgent(host));
 }
 
@@ -264,17 +286,32 @@ function report({ started, kills, failures, samples }: Run): void {
   for (const line of useByRole(samples)) print(line);
 }
 
-async function checkWrites({ target }: Deployment, results: Results): Promise<void> {
+async function checkWrites(
+  { target }: Deployment,
+  table: string,
+  acknowledged: readonly number[],
+): Promise<void> {
   await using connection = await Connection.connect({ ...target, connectMs: recoveryMs });
-  const rows = await connection.query(`SELECT number FROM ${tableName}`, {
+  const rows = await connection.query(`SELECT number FROM ${table}`, {
     deadlineMs: recoveryMs,
   });
   const present = new Set(rows.map((row) => Number(row["number"])));
-  const lost = results.succeeded.filter(({ number }) => !present.has(number)).length;
-  print(
-    `${results.succeeded.length} acknowledged writes, ${lost} lost, ${results.failed.length} client errors`,
-  );
-  assertSafe(lost === 0, `${lost} acknowledged writes are lost`);
+  const lost = acknowledged.filter((number) => !present.has(number)).length;
+  print(`${table}: ${acknowledged.length} acknowledged writes, ${lost} lost`);
+  assertSafe(lost === 0, `${lost} acknowledged writes to ${table} are lost`);
+}
+
+/** A reader of the virtual IP can receive transactions that a failover discards. */
+async function checkUnmanaged(deployment: Deployment): Promise<void> {
+  const { unmanaged } = deployment;
+  const { host: primary } = await deployment.primary();
+  await catchUp(primary, [unmanaged], recoveryMs / 1_000);
+  const extra = await extraGtidsOf(unmanaged, primary);
+  if (extra !== "") return print(`The unmanaged replica has discarded transactions: ${extra}`);
+  const checksum = `mysql -Ne 'CHECKSUM TABLE ${tableName}, ${largeTable}, ${myisamTable}'`;
+  const [own, wanted] = await Promise.all([unmanaged.must(checksum), primary.must(checksum)]);
+  assertSafe(own === wanted, `The unmanaged replica has ${own}, and the primary has ${wanted}`);
+  print("The unmanaged replica has the primary's checksums");
 }
 
 async function checkRestore(deployment: Deployment): Promise<void> {
@@ -286,7 +323,7 @@ async function checkRestore(deployment: Deployment): Promise<void> {
   assertSafe(repeated === "", `these events have run twice: ${repeated}`);
   const executed = await primary.must("mysql --raw -Ne 'SELECT @@gtid_executed'");
   const login = clientFileIn(await deployment.xenon("restore --latest"));
-  const checksum = `CHECKSUM TABLE ${tableName}, ${largeTable}`;
+  const checksum = `CHECKSUM TABLE ${tableName}, ${largeTable}, ${myisamTable}, ${unloggedTable}`;
   const restored = await deployment.longLived.must(
     `mysql --defaults-file=${login} -Ne '${checksum}'`,
   );

@@ -32,17 +32,14 @@ export async function revertHost(
 }
 
 /** Waits for a healthy cluster. The only command that may be needed is a rebuild of `host`. */
-async function followAdvice(host: DebianHost, { longLived }: Deployment): Promise<void> {
-  let advice: readonly { readonly node: string; readonly fix?: string }[] = [];
+async function followAdvice(host: DebianHost, deployment: Deployment): Promise<void> {
+  const { longLived } = deployment;
   const rebuild = await waitFor(
     async () => {
       if (succeeded(await longLived.run("xenon status --wait --timeout 5"))) return "not needed";
-      await longLived.run("xenon why -o json >why.json");
-      ({ advice } = JSON.parse(Deno.readTextFileSync(longLived.systemd.path("/root/why.json"))));
-      return advice.find(({ node, fix }) => node === host.id && fix?.includes("rebuildme"))?.fix ??
-        null;
+      return await deployment.advisedRebuild(host);
     },
-    () => `the cluster is not healthy, and the advice is ${JSON.stringify(advice)}`,
+    () => `the cluster is not healthy, and the advice is ${deployment.lastAdvice}`,
     jobMs,
   );
   if (rebuild !== "not needed") await host.must(rebuild);
