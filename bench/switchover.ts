@@ -1,11 +1,11 @@
 /**
  * Write downtime of switchovers under the README's writers, in turns with release 0.9.0. Then this
- * build switches over with each of five faults: the other replica receives slowly, arping starts 120
- * ms late, the successor has just crashed and returned, its login cache is empty, and a scheduled
+ * build switches over with each of six faults: the other replica receives slowly, arping starts 120
+ * ms late, the successor or the other replica has just returned from a power failure, the login cache is empty, and a scheduled
  * event has run. With the last, the writers connect for each write. Needs root and an idle machine.
  *
  * Options: [--runs 40] [--fault-runs 10] [--with gigabytes,tables,readsPerSecond,connections]
- *          [--compare-faults] [--logs DIRECTORY] [--starts N [--idle-minutes 15]]
+ *          [--faults REGEXP] [--compare-faults] [--logs DIRECTORY] [--starts N [--idle-minutes 15]]
  *
  * `--starts` instead starts N clusters one after the other, and compares the first switchover of each
  * with the later ones. Nothing has logged in to its successor. `--fault-runs 0` omits the faults.
@@ -74,11 +74,8 @@ const faults: Readonly<Record<string, Fault>> = {
     await Deno.writeTextFile(lateFile, "");
     undo.defer(() => Deno.remove(lateFile));
   },
-  async "Restarted successor"({ system, target }) {
-    await target.kill();
-    await target.startAgent();
-    await system.heal();
-  },
+  "Restarted successor": ({ system, target }) => cyclePower(system, target),
+  "Restarted replica": ({ system, other }) => cyclePower(system, other),
   // An application that uses only the primary has never logged in to the successor.
   async [coldLogins]({ system: { login }, primary }) {
     await primary.sql(`ALTER USER ${login.user} IDENTIFIED BY '${login.password}'`);
@@ -97,6 +94,7 @@ async function main(args: string[]): Promise<void> {
   const options = {
     runs: { type: "string", default: "40" },
     "fault-runs": { type: "string", default: "10" },
+    faults: { type: "string", default: "" },
     "compare-faults": { type: "boolean", default: false },
     with: { type: "string", default: "gigabytes,tables,readsPerSecond,connections" },
     logs: { type: "string" },
@@ -128,7 +126,8 @@ async function main(args: string[]): Promise<void> {
     await start(release, await programOfCommit(releaseCommit), stack),
   ];
   const lines = [await measureRow("No fault", trials, { runs, lateFile })];
-  for (const title of faultRuns > 0 ? Object.keys(faults) : []) {
+  const titles = Object.keys(faults).filter((title) => new RegExp(values.faults).test(title));
+  for (const title of faultRuns > 0 ? titles : []) {
     const chosen = values["compare-faults"] ? trials : trials.slice(0, 1);
     lines.push(await measureRow(title, chosen, { runs: faultRuns, lateFile }));
   }
@@ -138,6 +137,12 @@ async function main(args: string[]): Promise<void> {
   }
   const columns = ["Write downtime, ms", "xenon", `Above ${targetMs}`, release, "Ratio of medians"];
   print(`\n${header}\n${table(columns, lines)}`);
+}
+
+async function cyclePower(system: System, node: NamespaceNode): Promise<void> {
+  await node.losePower();
+  await node.returnPower();
+  await system.heal();
 }
 
 /** In production, every switchover is the first: its code, its successor's tables and its logins are cold. */
