@@ -15,7 +15,7 @@ import {
   type NodeId,
   type Position,
 } from "../model/types.ts";
-import { connected, hasAnswered, isCaughtUp } from "../roles/peer_status.ts";
+import { connected, hasAnswered, isCaughtUp, replicates } from "../roles/peer_status.ts";
 
 /** A semi-sync dump session of the primary. */
 export interface Dump {
@@ -165,15 +165,12 @@ function claimOf(
   // A session that the voter has lost since then acknowledges nothing.
   if (session.kind === "own") return "own";
   const reply = state.replies[voter.id];
-  // Its agent may be unable to see a server that replicates.
-  if (!reply || reply.ineligibleName === "server_unavailable" && !reply.serverDown) {
-    return "presumed";
-  }
+  if (!reply) return "presumed";
   // A poll from before the session began says nothing about it.
   if (reply.pollAgeMs !== undefined && reply.sentAt - reply.pollAgeMs < session.since) {
     return session.kind === "outsider" ? "outsider" : "presumed";
   }
-  const denies = reply.receivingFrom === null;
+  const denies = !replicates(config, state, voter.id);
   // A reply without an age can be that of a poll up to `latePollMs` old.
   const reportMs = Math.max(periods.report * config.electionMs, latePollMs);
   if (reply.sentAt >= session.since + reportMs) return denies ? "outsider" : "own";
@@ -186,6 +183,8 @@ export function pollAgeField(
   { health, logEndAt }: ServerView,
   at: Millis,
 ): { readonly pollAgeMs?: Millis } {
+  // An agent that cannot log in knows nothing about its server, which may still replicate.
+  if (health === "unknown") return { pollAgeMs: Number.MAX_SAFE_INTEGER };
   const pollAgeMs = Math.round(at - logEndAt);
   const isLate = Number.isFinite(pollAgeMs) && pollAgeMs >= latePollMs;
   return health === "alive" && isLate ? { pollAgeMs } : {};

@@ -143,7 +143,7 @@ export interface HeartbeatReply {
   readonly unappliedMs?: Millis;
   /** Time spent so far on the next of them; 0 if there is none. */
   readonly applyingMs: Millis;
-  /** The age of these facts, while a running server is slow to answer the next poll. */
+  /** The age of these facts, while a running server is slow to answer a poll, or refuses the agent. */
   readonly pollAgeMs?: Millis;
   /** Its server is dead or hung, so it cannot vote. */
   readonly serverDown?: boolean;
