@@ -163,8 +163,9 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
         }
       },
       onOutage() {
-        const limit = formatSeconds(outageMsMax / 1_000);
-        if (!quiet) screen.line(`The agent does not respond; waiting up to ${limit} for it`);
+        const waiting = `waiting up to ${formatSeconds(outageMsMax / 1_000)} for it`;
+        const agent = `The agent on ${names.of(cluster.local)}`;
+        if (!quiet) screen.line(`${agent} does not respond; ${waiting}`);
       },
     });
     if ("ok" in result) return outcomeOf(result.ok, problems, names);

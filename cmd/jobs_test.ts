@@ -214,7 +214,7 @@ Deno.test("followJob() says once that it waits for an agent that has stopped res
   );
   assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), [
     ...lines.slice(0, 2),
-    "The agent does not respond; waiting up to 30 s for it",
+    "The agent on a:1 does not respond; waiting up to 30 s for it",
   ]);
 });
 

@@ -51,8 +51,10 @@ export async function readJobToEnd(
       const mayRecover = exists || isUnreachable(answer.failed) || isError(answer.failed, "busy");
       const outageMs = reader.now() - answeredAt;
       if (!mayRecover || outageMs >= outageMsMax) return answer;
-      if (outageMs >= noticedOutageMs && !isNoticed) reader.onOutage?.();
-      isNoticed = outageMs >= noticedOutageMs;
+      if (!isNoticed && outageMs >= noticedOutageMs && isUnreachable(answer.failed)) {
+        isNoticed = true;
+        reader.onOutage?.();
+      }
       continue;
     }
     const { job, from, lines } = answer.ok;
