@@ -23,6 +23,7 @@ import { startUnmanagedReplica } from "./unmanaged_replica.ts";
 
 const idleConnections = 1_000;
 const pendingSeconds = 60;
+const warningMs = 120_000;
 /** The data, its binary logs, and the copies that an ALTER, a backup and a restore make. */
 const diskMegabytes = 10_240;
 
@@ -81,6 +82,14 @@ export class Deployment {
       }
       return null;
     }, "there is no primary");
+  }
+
+  async waitForWarning(host: DebianHost, name: string): Promise<void> {
+    await waitFor(
+      async () => (await agentOf(host).status())?.troubles.some((one) => one.name === name),
+      `${host.name} does not report ${name}`,
+      warningMs,
+    );
   }
 
   /** The command, if `xenon why` advises a rebuild of that host. */

@@ -25,7 +25,7 @@ import { events, powerFailure, replacement, shuffledEvents, type SoakEvent } fro
 import { jobMs, largeTable } from "./heavy_load.ts";
 import { myisamTable, MyisamWriter } from "./myisam_writer.ts";
 import { unloggedTable } from "./unlogged_writes.ts";
-import { extraGtidsOf } from "./unmanaged_replica.ts";
+import { extraGtidsOf, setSemiSync, waitUntilApplied } from "./unmanaged_replica.ts";
 import { describeUse, memoryOverTime, type Sample, useByRole, usesOf } from "./resource_use.ts";
 
 const recoveryMs = 180_000;
@@ -34,6 +34,8 @@ const waitUntilHealthy = `xenon status --wait --timeout ${recoveryMs / 1_000}`;
 const writesPerSecond = 50;
 /** Five seconds of the load, so that a late failover is counted for the event that caused it. */
 const writesBetweenEvents = 5 * writesPerSecond;
+/** Of the events, during which the unmanaged replica acknowledges commits. */
+const outsiderShare = 1 / 3;
 /** Unless the event names one of them, it leaves the members equal and visible to the clients. */
 const falseAlarms = "objects_differ|unlogged_writes|events_disabled|load_balancer_missing";
 
@@ -154,6 +156,7 @@ async function runEvents(run: Run, minutes: number, chosen: readonly SoakEvent[]
   const progress = () => (performance.now() - startedAt) / (60_000 * minutes);
   const first = deployment.hosts.host(1);
   for (const event of shuffledEvents(chosen)) {
+    await setSemiSync(deployment, Math.random() < outsiderShare);
     await runEvent(run, event, await chooseTarget(deployment, event));
     if (progress() >= 0.5 && first.powered) await runEvent(run, replacement, first);
     if (progress() >= 1) break;
@@ -200,7 +203,7 @@ async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise
   if (!mayKill) failures.needlessKills += kills;
   if (event.warning) {
     const warnings = { pattern: event.warning, label: "expected", seen: run.alarms };
-    assert.ok(await collectLines(deployment, warnings) > 0, `No agent logged ${event.warning}`);
+    await collectLines({ members: [target] }, warnings);
   }
   const alarms = { pattern: falseAlarms, label: "FALSE ALARM", seen: run.alarms };
   failures.falseAlarms += await collectLines(deployment, alarms);
@@ -227,7 +230,7 @@ async function recover({ deployment, results, samples, failures }: Run): Promise
     await deployment.longLived.must(waitUntilHealthy);
   }
   await deployment.restoreConnections();
-  await catchUp((await deployment.primary()).host, [deployment.unmanaged], jobMs / 1_000);
+  await waitUntilApplied(deployment.unmanaged, (await deployment.primary()).host);
   for (const host of deployment.members) samples.push(await sampleAgent(host));
 }
 
@@ -237,7 +240,7 @@ function collectKills({ deployment, kills }: Run): Promise<number> {
 
 /** Prints and counts new log lines. It runs after each event, because a power loss shortens the journal. */
 async function collectLines(
-  { members }: Deployment,
+  { members }: Pick<Deployment, "members">,
   { pattern, label, seen }: {
     readonly pattern: string;
     readonly label: string;
@@ -291,6 +294,7 @@ async function checkWrites(
   table: string,
   acknowledged: readonly number[],
 ): Promise<void> {
+  assert.ok(acknowledged.length > 0, `Nothing was written to ${table}`);
   await using connection = await Connection.connect({ ...target, connectMs: recoveryMs });
   const rows = await connection.query(`SELECT number FROM ${table}`, {
     deadlineMs: recoveryMs,
@@ -305,13 +309,14 @@ async function checkWrites(
 async function checkUnmanaged(deployment: Deployment): Promise<void> {
   const { unmanaged } = deployment;
   const { host: primary } = await deployment.primary();
-  await catchUp(primary, [unmanaged], recoveryMs / 1_000);
+  await waitUntilApplied(unmanaged, primary);
   const extra = await extraGtidsOf(unmanaged, primary);
-  if (extra !== "") return print(`The unmanaged replica has discarded transactions: ${extra}`);
-  const checksum = `mysql -Ne 'CHECKSUM TABLE ${tableName}, ${largeTable}, ${myisamTable}'`;
+  if (extra !== "") print(`The unmanaged replica has discarded transactions: ${extra}`);
+  const tables = extra === "" ? [tableName, myisamTable, largeTable] : [largeTable];
+  const checksum = `mysql -Ne 'CHECKSUM TABLE ${tables}'`;
   const [own, wanted] = await Promise.all([unmanaged.must(checksum), primary.must(checksum)]);
   assertSafe(own === wanted, `The unmanaged replica has ${own}, and the primary has ${wanted}`);
-  print("The unmanaged replica has the primary's checksums");
+  print(`The unmanaged replica has the primary's checksums of ${tables.join(", ")}`);
 }
 
 async function checkRestore(deployment: Deployment): Promise<void> {

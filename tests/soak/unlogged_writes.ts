@@ -15,6 +15,7 @@ export async function writeUnlogged(primary: DebianHost, deployment: Deployment)
     "SET sql_log_bin = 0",
     `INSERT INTO ${unloggedTable} SELECT RANDOM_BYTES(16) FROM ${sequence(2)}`,
   );
+  await deployment.waitForWarning(primary, "unlogged_writes");
   for (const host of deployment.members.filter((member) => member !== primary)) {
     await host.must(
       await waitFor(() => deployment.advisedRebuild(host), `${host.name} gets no advice`, jobMs),
