@@ -7,19 +7,45 @@ export function openLogFile(path: string): LogFile {
   return new LogFile(path, Deno.openSync(path));
 }
 
+interface Ends {
+  readonly oldest: string;
+  readonly newest: string;
+}
+
+/** The last result for each log. A busy agent needs seconds to list a year's files. */
+const knownEnds = new Map<string, Promise<Ends>>();
+
 /**
- * The name and size of the newest file, and the number of files, which falls during a purge.
+ * The name and size of the newest file, and the name of the oldest, which changes during a purge.
  * performance_schema also counts the writes, but its instruments may be disabled.
  *
  * @param base the path of the files without their numbers, as in `log_bin_basename`.
  * @throws {Error} if the files are missing or inaccessible.
  */
 export async function newestLogFile(base: string): Promise<string> {
-  const paths = await listLogFiles(base);
-  const newest = paths.at(-1);
-  if (newest === undefined) throw new Error(`Cannot find the files of the binary log ${base}`);
+  const found = Promise.resolve(knownEnds.get(base)).catch(() => undefined)
+    .then((known) => findEnds(base, known));
+  knownEnds.set(base, found);
+  const { oldest, newest } = await found;
   const { size } = await Deno.stat(newest);
-  return `${basename(newest)}:${size} of ${paths.length}`;
+  return `${basename(newest)}:${size} from ${basename(oldest)}`;
+}
+
+async function findEnds(base: string, known: Ends | undefined): Promise<Ends> {
+  const exists = async (path: string) => await unlessMissing(Deno.stat(path)) !== null;
+  if (known === undefined || !await exists(known.newest)) {
+    const paths = await listLogFiles(base);
+    if (paths.length === 0) throw new Error(`Cannot find the files of the binary log ${base}`);
+    return { oldest: paths[0]!, newest: paths.at(-1)! };
+  }
+  let { oldest, newest } = known;
+  while (await exists(nextLogFile(newest))) newest = nextLogFile(newest);
+  while (oldest !== newest && !await exists(oldest)) oldest = nextLogFile(oldest);
+  return { oldest, newest };
+}
+
+export function nextLogFile(path: string): string {
+  return path.replace(/\d+$/, (number) => String(Number(number) + 1).padStart(number.length, "0"));
 }
 
 /** The paths of a binary log's or relay log's files, oldest first. */
@@ -54,11 +80,16 @@ export interface DeletedLogs {
 
 /** MySQL limits a file name to 512 characters. */
 const lastEntriesLength = 1_536;
+/** Each rotation starts a search, and opening a year's files at once would take a second of CPU time. */
+const filesPerCall = 200;
 
 /** Finds files that were deleted or emptied behind the server, which goes on writing to them. */
 export class DeletedLogFinder {
-  /** The state of the directory at the last search of the older files, and its result. */
-  #older = { key: "", path: "" };
+  /** The state of the directory when the last search of the older files began. */
+  #searchedAt = "";
+  /** How many of the newest files that search has passed; null when it has ended. */
+  #passed: number | null = null;
+  #missing: string | undefined;
   /** The index that was read last. log_bin_index can differ from the real name in its extension. */
   #index = "";
 
@@ -68,22 +99,29 @@ export class DeletedLogFinder {
     if (list === null && this.#index !== index) return null;
     this.#index = index;
     // This runs every second, and the index may have many thousand lines.
-    const pathsIn = (text: string) =>
-      text.split("\n").filter(Boolean).reverse()
+    const pathsIn = (text: string, from: number, count: number) =>
+      text.split("\n").filter(Boolean).reverse().slice(from, from + count)
         .map((name) => isAbsolute(name) ? name : join(dirname(base), basename(name)));
-    const [current, previous = ""] = pathsIn(list?.slice(-lastEntriesLength) ?? "");
+    const [current, previous = ""] = pathsIn(list?.slice(-lastEntriesLength) ?? "", 0, 2);
     if (current === undefined || reusesNumber(current, previous)) {
       return { kind: "index", path: index };
     }
     if (!await isLog(current)) return { kind: "current", path: current };
     const key = `${(await Deno.stat(dirname(current))).mtime?.getTime()} ${list?.length}`;
-    if (key !== this.#older.key) {
-      this.#older = { key, path: "" };
-      for (const path of pathsIn(list ?? "").slice(1)) {
-        this.#older.path ||= await isLog(path) ? "" : path;
-      }
+    if (this.#passed === null && key !== this.#searchedAt) {
+      [this.#searchedAt, this.#passed] = [key, 1];
     }
-    return this.#older.path === "" ? null : { kind: "older", path: this.#older.path };
+    if (this.#passed !== null) await this.#search(pathsIn(list ?? "", this.#passed, filesPerCall));
+    const path = this.#missing;
+    return path && list?.includes(`${basename(path)}\n`) ? { kind: "older", path } : null;
+  }
+
+  async #search(paths: readonly string[]): Promise<void> {
+    let missing: string | undefined;
+    for (const path of paths) missing ??= await isLog(path) ? undefined : path;
+    const hasEnded = missing !== undefined || paths.length < filesPerCall;
+    if (hasEnded) this.#missing = missing;
+    this.#passed = hasEnded ? null : (this.#passed ?? 0) + paths.length;
   }
 }
 

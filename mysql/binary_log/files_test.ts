@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { DeletedLogFinder, newestLogFile, realIndex } from "./files.ts";
 
+function baseIn(stack: DisposableStack): string {
+  const remove = (path: string) => Deno.removeSync(path, { recursive: true });
+  return `${stack.adopt(Deno.makeTempDirSync(), remove)}/log`;
+}
+
 Deno.test("newestLogFile() returns the size of the file with the highest number", async () => {
   const directory = Deno.makeTempDirSync({ prefix: "xenon-log-" });
   const write = (name: string, text: string) =>
@@ -13,14 +18,46 @@ Deno.test("newestLogFile() returns the size of the file with the highest number"
       write(name, "other");
     }
     write("db.log.999999", "12345678");
-    assert.equal(await newestLogFile(base), "db.log.999999:8 of 2");
+    assert.equal(await newestLogFile(base), "db.log.999999:8 from db.log.999998");
     write("db.log.1000000", "123");
-    assert.equal(await newestLogFile(base), "db.log.1000000:3 of 3");
+    assert.equal(await newestLogFile(base), "db.log.1000000:3 from db.log.999998");
     write("db.log.1000000", "1234");
-    assert.equal(await newestLogFile(base), "db.log.1000000:4 of 3");
+    assert.equal(await newestLogFile(base), "db.log.1000000:4 from db.log.999998");
+    Deno.removeSync(`${base}.999998`);
+    assert.equal(await newestLogFile(base), "db.log.1000000:4 from db.log.999999");
+    for (const number of [999999, 1000000]) Deno.removeSync(`${base}.${number}`);
+    write("db.log.000001", "reset");
+    assert.equal(await newestLogFile(base), "db.log.000001:5 from db.log.000001");
   } finally {
     Deno.removeSync(directory, { recursive: true });
   }
+});
+
+Deno.test("newestLogFile() does not list the directory again", async () => {
+  using stack = new DisposableStack();
+  const base = baseIn(stack);
+  Deno.writeTextFileSync(`${base}.000001`, "");
+  await newestLogFile(base);
+  // Only a listing would find the second file.
+  for (const number of ["000002", "000009"]) Deno.writeTextFileSync(`${base}.${number}`, "1");
+  assert.equal(await newestLogFile(base), "log.000002:1 from log.000001");
+});
+
+Deno.test("a deleted file among many is found within a few calls, and forgotten after a purge", async () => {
+  using stack = new DisposableStack();
+  const base = baseIn(stack);
+  const paths = Array.from({ length: 500 }, (_, at) => `${base}.${100_001 + at}`);
+  const writeIndex = (from: number) =>
+    Deno.writeTextFileSync(`${base}.index`, `${paths.slice(from).join("\n")}\n`);
+  for (const path of paths.toSpliced(9, 1)) Deno.writeTextFileSync(path, "?bin");
+  writeIndex(0);
+  const finder = new DeletedLogFinder();
+  const find = async () => (await finder.find(`${base}.index`, base))?.path;
+  assert.deepEqual([await find(), await find(), await find()], [undefined, undefined, paths[9]]);
+  writeIndex(5);
+  assert.equal(await find(), paths[9]);
+  writeIndex(10);
+  assert.equal(await find(), undefined);
 });
 
 Deno.test("only an index that was read before counts as deleted", async () => {
