@@ -1,23 +1,35 @@
 /** Compares many small tables with one call to each server. It proves only equality. */
 import { type Comparison, startSnapshots } from "./compare_table.ts";
-import type { ListedTable } from "./compared_server.ts";
+import type { ComparedServer, ListedTable } from "./compared_server.ts";
 import { smallRowsMax } from "./checksum_sql.ts";
 import { sameDefinition } from "./table.ts";
 
 const smallBytesMax = 2 ** 20;
 
 /** The row counts of the tables that are equal on all servers. The others need `compareTable`. */
-export async function equalSmallTables(
+export function equalSmallTables(
   comparison: Comparison,
   listed: readonly ListedTable[],
+): Promise<ReadonlyMap<ListedTable, number>> {
+  const servers = [comparison.primary, ...comparison.replicas.map(({ server }) => server)];
+  return equalDigests(
+    servers,
+    listed,
+    () => startSnapshots(comparison, ({ executed }) => executed),
+  );
+}
+
+/** Like `equalSmallTables`. `catchUp` waits for lagging servers. */
+export async function equalDigests(
+  servers: readonly ComparedServer[],
+  listed: readonly ListedTable[],
+  catchUp: () => Promise<unknown>,
 ): Promise<ReadonlyMap<ListedTable, number>> {
   const tables = listed.filter(({ rows, bytes }) => rows <= smallRowsMax && bytes <= smallBytesMax);
   const equal = new Map<ListedTable, number>();
   if (tables.length < 2) return equal;
-  // This only waits for lagging replicas.
-  await startSnapshots(comparison, ({ executed }) => executed);
-  const servers = [comparison.primary, ...comparison.replicas.map(({ server }) => server)];
-  // An error repeats in `compareTable`, which names the table.
+  await catchUp();
+  // An error repeats in the comparison of the single table, which names it.
   const results = await Promise.all(
     servers.map((server) => server.digests({ tables }).catch(() => [])),
   );

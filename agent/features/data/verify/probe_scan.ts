@@ -1,5 +1,11 @@
 /** Compares a selection of tables from first to last, in rounds. It stays at a part that differs. */
-import { type Probe, type ProbeCursor, probeTable } from "../../../../mysql/verify/probe_table.ts";
+import {
+  caughtUp,
+  type Probe,
+  type ProbeCursor,
+  probeTable,
+} from "../../../../mysql/verify/probe_table.ts";
+import { equalDigests } from "../../../../mysql/verify/small_tables.ts";
 import type { TableName } from "../../../../mysql/verify/table.ts";
 import { roundMs } from "./probe_queue.ts";
 import { TableList } from "./table_list.ts";
@@ -22,14 +28,15 @@ export class ProbeScan {
   /** Throws like `probeTable`; the next round then repeats that part. */
   async round(probe: Probe): Promise<ScanResult> {
     const endsAt = probe.now() + roundMs;
-    const tables = new TableList([{ server: probe.own }], this.#selection).after(this.#table);
+    const tables = this.#nextTables(probe);
     do {
       if (this.#isTableEqual || this.#table === null) {
         const { done, value } = await tables.next();
         if (done) return { kind: "equal" };
-        this.#table = { schema: value.schema, name: value.name };
+        this.#table = value.table;
         this.#cursor = null;
-        this.#isTableEqual = false;
+        this.#isTableEqual = value.isEqual;
+        if (value.isEqual) continue;
       }
       const table = this.#table;
       const result = await probeTable(probe, table, this.#cursor);
@@ -38,5 +45,17 @@ export class ProbeScan {
       else this.#cursor = result;
     } while (probe.now() < endsAt);
     return { kind: "unfinished" };
+  }
+
+  /** Most of a large number of tables are small, and are found equal with one call for many. */
+  async *#nextTables({ own, others, primary }: Probe) {
+    const servers = [own, ...others];
+    const list = new TableList([{ server: own }], this.#selection);
+    for await (const batch of list.batchesAfter(this.#table)) {
+      const equal = await equalDigests(servers, batch, () => caughtUp(primary, servers));
+      for (const listed of batch) {
+        yield { table: { schema: listed.schema, name: listed.name }, isEqual: equal.has(listed) };
+      }
+    }
   }
 }

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { comparedServers, orders } from "../../../../tests/fakes/compared_servers.ts";
+import { ProbeScan } from "./probe_scan.ts";
+
+/** `b` lists three small tables, which all have the rows of `orders`. */
+function scene() {
+  const { primary, b } = comparedServers(5);
+  const listed = ["a", "b", "c"].map((name) => ({ ...orders, name, rows: 5, bytes: 0 }));
+  b.tables = () => Promise.resolve(listed);
+  const probe = {
+    own: b,
+    others: [primary],
+    primary,
+    exceeds: () => Promise.resolve(true),
+    hasSamePrimary: () => Promise.resolve(true),
+    now: () => 0,
+  };
+  return { b, probe };
+}
+
+Deno.test("small tables that are equal are not read one by one", async () => {
+  const { b, probe } = scene();
+  b.describe = () => assert.fail("a single table was read");
+  assert.deepEqual(await new ProbeScan([]).round(probe), { kind: "equal" });
+});
+
+Deno.test("a small table with a row of its own is found", async () => {
+  const { b, probe } = scene();
+  b.rows.set(6, 0);
+  const table = { schema: orders.schema, name: "a" };
+  assert.deepEqual(await new ProbeScan([]).round(probe), { kind: "differs", table });
+});
