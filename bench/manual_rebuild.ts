@@ -93,7 +93,7 @@ async function cloneInto(
 }
 
 /** INSTALL PLUGIN requires super_read_only to be off. */
-async function loadClone(connection: Connection): Promise<void> {
+export async function loadClone(connection: Connection): Promise<void> {
   const ask = (sql: string) => connection.query(sql, { deadlineMs: statementMs });
   const [server] = await ask(
     "SELECT @@GLOBAL.super_read_only AS closed, COUNT(*) AS loaded " +

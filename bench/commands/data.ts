@@ -2,13 +2,15 @@
 import { randomInt } from "node:crypto";
 import { removeRestore } from "../../backup/restore/restore_state.ts";
 import { text } from "../../mysql/sql/rows.ts";
-import { rebuildManually } from "../manual_rebuild.ts";
+import { loadClone, rebuildManually } from "../manual_rebuild.ts";
 import { byClient, shell } from "./timer.ts";
 import { type Group, ordersTable } from "./turn.ts";
 
 export const backups: Group = async ({ cluster, timer, replica, name }) => {
   const directory = `${cluster.directory}/${name}`;
   const clone = byClient([replica], `CLONE LOCAL DATA DIRECTORY = '${directory}-clone'`);
+  await using connection = await replica.root();
+  await loadClone(connection);
   await timer.command(replica, "backup now --full", {
     async manual() {
       await clone();

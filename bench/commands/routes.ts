@@ -24,6 +24,7 @@ export const api: Group = async ({ timer, primary, replica, name }) => {
   await time("pause", () => client.pause());
   await time("resume", () => client.resume());
   await time("rebuild", () => client.rebuild({ node, dryRun: true }), " (dry run)");
+  await replica.xenonOk("jobs", "follow");
   await time("switchover", () => client.switchover({ dryRun: true }), " (dry run)");
   const { job } = await time("backup", () => client.backup());
   await time("jobs", () => client.jobs());
