@@ -7,45 +7,42 @@ export function openLogFile(path: string): LogFile {
   return new LogFile(path, Deno.openSync(path));
 }
 
-interface Ends {
-  readonly oldest: string;
-  readonly newest: string;
-}
-
-/** The last result for each log. A busy agent needs seconds to list a year's files. */
-const knownEnds = new Map<string, Promise<Ends>>();
-
 /**
- * The name and size of the newest file, and the name of the oldest, which changes during a purge.
+ * The name and size of the newest file, and the number of files, which falls during a purge.
  * performance_schema also counts the writes, but its instruments may be disabled.
  *
  * @param base the path of the files without their numbers, as in `log_bin_basename`.
  * @throws {Error} if the files are missing or inaccessible.
  */
 export async function newestLogFile(base: string): Promise<string> {
-  const found = Promise.resolve(knownEnds.get(base)).catch(() => undefined)
-    .then((known) => findEnds(base, known));
-  knownEnds.set(base, found);
-  const { oldest, newest } = await found;
+  const paths = await sharedListing(base);
+  const newest = paths.at(-1);
+  if (newest === undefined) throw new Error(`Cannot find the files of the binary log ${base}`);
   const { size } = await Deno.stat(newest);
-  return `${basename(newest)}:${size} from ${basename(oldest)}`;
+  return `${basename(newest)}:${size} of ${paths.length}`;
 }
 
-async function findEnds(base: string, known: Ends | undefined): Promise<Ends> {
-  const exists = async (path: string) => await unlessMissing(Deno.stat(path)) !== null;
-  if (known === undefined || !await exists(known.newest)) {
-    const paths = await listLogFiles(base);
-    if (paths.length === 0) throw new Error(`Cannot find the files of the binary log ${base}`);
-    return { oldest: paths[0]!, newest: paths.at(-1)! };
-  }
-  let { oldest, newest } = known;
-  while (await exists(nextLogFile(newest))) newest = nextLogFile(newest);
-  while (oldest !== newest && !await exists(oldest)) oldest = nextLogFile(oldest);
-  return { oldest, newest };
+interface Listing {
+  readonly paths: Promise<readonly string[]>;
+  /** The directory's modification time for which it is valid. */
+  validFor: number | "pending" | null;
 }
 
-export function nextLogFile(path: string): string {
-  return path.replace(/\d+$/, (number) => String(Number(number) + 1).padStart(number.length, "0"));
+const listings = new Map<string, Listing>();
+/** A change within this time of the previous one may leave the modification time as it is. */
+const timeResolutionMs = 2_000;
+
+/** Every late poll asks for the files. Listing a year's each time would make the next poll late too. */
+async function sharedListing(base: string): Promise<readonly string[]> {
+  const changedAt = (await Deno.stat(dirname(base))).mtime?.getTime() ?? NaN;
+  const known = listings.get(base);
+  if (known?.validFor === "pending" || known?.validFor === changedAt) return await known.paths;
+  const isSettled = Date.now() - changedAt > timeResolutionMs;
+  const listing: Listing = { paths: listLogFiles(base), validFor: "pending" };
+  listings.set(base, listing);
+  const paths = await listing.paths.finally(() => listing.validFor = null);
+  if (isSettled) listing.validFor = changedAt;
+  return paths;
 }
 
 /** The paths of a binary log's or relay log's files, oldest first. */
@@ -111,17 +108,19 @@ export class DeletedLogFinder {
     if (this.#passed === null && key !== this.#searchedAt) {
       [this.#searchedAt, this.#passed] = [key, 1];
     }
-    if (this.#passed !== null) await this.#search(pathsIn(list ?? "", this.#passed, filesPerCall));
+    const passed = this.#passed;
+    if (passed !== null) await this.#search(passed, pathsIn(list ?? "", passed, filesPerCall));
     const path = this.#missing;
     return path && list?.includes(`${basename(path)}\n`) ? { kind: "older", path } : null;
   }
 
-  async #search(paths: readonly string[]): Promise<void> {
+  async #search(passed: number, paths: readonly string[]): Promise<void> {
+    // An error ends the search too.
+    this.#passed = null;
     let missing: string | undefined;
     for (const path of paths) missing ??= await isLog(path) ? undefined : path;
-    const hasEnded = missing !== undefined || paths.length < filesPerCall;
-    if (hasEnded) this.#missing = missing;
-    this.#passed = hasEnded ? null : (this.#passed ?? 0) + paths.length;
+    if (missing !== undefined || paths.length < filesPerCall) this.#missing = missing;
+    else this.#passed = passed + paths.length;
   }
 }
 

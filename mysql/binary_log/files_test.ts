@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { dirname } from "node:path";
 import { DeletedLogFinder, newestLogFile, realIndex } from "./files.ts";
 
 function baseIn(stack: DisposableStack): string {
@@ -18,29 +19,30 @@ Deno.test("newestLogFile() returns the size of the file with the highest number"
       write(name, "other");
     }
     write("db.log.999999", "12345678");
-    assert.equal(await newestLogFile(base), "db.log.999999:8 from db.log.999998");
+    assert.equal(await newestLogFile(base), "db.log.999999:8 of 2");
     write("db.log.1000000", "123");
-    assert.equal(await newestLogFile(base), "db.log.1000000:3 from db.log.999998");
+    assert.equal(await newestLogFile(base), "db.log.1000000:3 of 3");
     write("db.log.1000000", "1234");
-    assert.equal(await newestLogFile(base), "db.log.1000000:4 from db.log.999998");
-    Deno.removeSync(`${base}.999998`);
-    assert.equal(await newestLogFile(base), "db.log.1000000:4 from db.log.999999");
-    for (const number of [999999, 1000000]) Deno.removeSync(`${base}.${number}`);
-    write("db.log.000001", "reset");
-    assert.equal(await newestLogFile(base), "db.log.000001:5 from db.log.000001");
+    assert.equal(await newestLogFile(base), "db.log.1000000:4 of 3");
   } finally {
     Deno.removeSync(directory, { recursive: true });
   }
 });
 
-Deno.test("newestLogFile() does not list the directory again", async () => {
+Deno.test("newestLogFile() lists a directory once for calls that overlap, and again after a change", async () => {
   using stack = new DisposableStack();
   const base = baseIn(stack);
+  const { readDir } = Deno;
+  stack.defer(() => void (Deno.readDir = readDir));
+  let listings = 0;
+  Deno.readDir = (path) => (listings++, readDir(path));
   Deno.writeTextFileSync(`${base}.000001`, "");
-  await newestLogFile(base);
-  // Only a listing would find the second file.
-  for (const number of ["000002", "000009"]) Deno.writeTextFileSync(`${base}.${number}`, "1");
-  assert.equal(await newestLogFile(base), "log.000002:1 from log.000001");
+  Deno.utimeSync(dirname(base), 1, 1);
+  await Promise.all([newestLogFile(base), newestLogFile(base)]);
+  Deno.writeTextFileSync(`${base}.000001`, "12");
+  assert.deepEqual([await newestLogFile(base), listings], ["log.000001:2 of 1", 1]);
+  Deno.writeTextFileSync(`${base}.000009`, "1");
+  assert.deepEqual([await newestLogFile(base), listings], ["log.000009:1 of 2", 2]);
 });
 
 Deno.test("a deleted file among many is found within a few calls, and forgotten after a purge", async () => {

@@ -2,7 +2,7 @@
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { unlessMissing } from "../../lib/files.ts";
-import { listLogFiles, nextLogFile } from "../binary_log/files.ts";
+import { listLogFiles } from "../binary_log/files.ts";
 import { isLaterLog } from "../binary_log/log_file.ts";
 
 /** At the first sync, and after a reset. The kernel has had time to write older files. */
@@ -49,7 +49,7 @@ export class RelayLogFiles {
   async #findChanges(): Promise<{ paths: readonly string[]; state: FileState | null }> {
     const synced = this.#synced;
     if (synced !== null) {
-      const [state, next] = await Promise.all([synced.path, nextLogFile(synced.path)].map(stateOf));
+      const [state, next] = await Promise.all([synced.path, nextOf(synced.path)].map(stateOf));
       if (state?.file === synced.state.file && next === null) {
         return { paths: state.content === synced.state.content ? [] : [synced.path], state };
       }
@@ -75,6 +75,10 @@ async function stateOf(path: string): Promise<FileState | null> {
     file: `${info.ino} ${info.birthtime?.getTime()}`,
     content: `${info.size} ${info.mtime?.getTime()}`,
   };
+}
+
+function nextOf(path: string): string {
+  return path.replace(/\d+$/, (number) => String(Number(number) + 1).padStart(number.length, "0"));
 }
 
 const calls = {

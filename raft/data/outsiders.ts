@@ -178,7 +178,7 @@ function claimOf(
   return denies && isKnown ? "outsider" : "presumed";
 }
 
-/** For a voter's reply. A server that stays slow counts as hung, which ends the doubt. */
+/** For a voter's reply. A slow server soon counts as hung, which ends the doubt; a refused login does not. */
 export function pollAgeField(
   { health, logEndAt }: ServerView,
   at: Millis,

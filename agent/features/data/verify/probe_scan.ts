@@ -19,21 +19,34 @@ export class ProbeScan {
   #table: TableName | null = null;
   #cursor: ProbeCursor | null = null;
   #isTableEqual = true;
+  #usesBatches: boolean;
 
   /** See `TableList`. Only the tables of this server count. */
   constructor(selection: readonly string[]) {
     this.#selection = selection;
+    // A few selected tables may be far apart in the list.
+    this.#usesBatches = selection.length === 0;
   }
 
   /** Throws like `probeTable`; the next round then repeats that part. */
   async round(probe: Probe): Promise<ScanResult> {
+    try {
+      return await this.#advance(probe);
+    } catch (error) {
+      // On a slow disk, a batch can outlast every round.
+      this.#usesBatches = false;
+      throw error;
+    }
+  }
+
+  async #advance(probe: Probe): Promise<ScanResult> {
     const endsAt = probe.now() + roundMs;
     const tables = this.#nextTables(probe);
     do {
       if (this.#isTableEqual || this.#table === null) {
         const { done, value } = await tables.next();
         if (done) return { kind: "equal" };
-        this.#table = value.table;
+        this.#table = { schema: value.table.schema, name: value.table.name };
         this.#cursor = null;
         this.#isTableEqual = value.isEqual;
         if (value.isEqual) continue;
@@ -47,14 +60,24 @@ export class ProbeScan {
     return { kind: "unfinished" };
   }
 
-  /** Most of a large number of tables are small, and are found equal with one call for many. */
+  /** The tables to read one by one, and the last of each batch. Small ones are compared in batches. */
   async *#nextTables({ own, others, primary }: Probe) {
     const servers = [own, ...others];
     const list = new TableList([{ server: own }], this.#selection);
+    if (!this.#usesBatches) {
+      for await (const table of list.after(this.#table)) yield { table, isEqual: false };
+      return;
+    }
+    const catchUp = async () => {
+      if ((await caughtUp(primary, servers)).length < servers.length) {
+        throw new Error("a replica lags");
+      }
+    };
     for await (const batch of list.batchesAfter(this.#table)) {
-      const equal = await equalDigests(servers, batch, () => caughtUp(primary, servers));
-      for (const listed of batch) {
-        yield { table: { schema: listed.schema, name: listed.name }, isEqual: equal.has(listed) };
+      const equal = await equalDigests(servers, batch, catchUp);
+      for (const table of batch) {
+        const isEqual = equal.has(table);
+        if (!isEqual || table === batch.at(-1)) yield { table, isEqual };
       }
     }
   }

@@ -30,3 +30,24 @@ Deno.test("a small table with a row of its own is found", async () => {
   const table = { schema: orders.schema, name: "a" };
   assert.deepEqual(await new ProbeScan([]).round(probe), { kind: "differs", table });
 });
+
+Deno.test("a batch that ends after the round is not repeated", async () => {
+  const { b, probe } = scene();
+  let now = 0;
+  const scan = new ProbeScan([]);
+  assert.deepEqual(await scan.round({ ...probe, now: () => now += 6_000 }), { kind: "unfinished" });
+  b.tables = (
+    { after }: { after?: { name: string } | null } = {},
+  ) => (assert.equal(after?.name, "c"), Promise.resolve([]));
+  assert.deepEqual(await scan.round(probe), { kind: "equal" });
+});
+
+Deno.test("after a failed round, the tables are read one by one", async () => {
+  const { b, probe } = scene();
+  const scan = new ProbeScan([]);
+  const lagging = { snapshot: () => Promise.resolve(null) } as never;
+  await assert.rejects(scan.round({ ...probe, others: [lagging] }), /a replica lags/);
+  let batches = 0;
+  b.digests = () => (batches++, Promise.resolve([]));
+  assert.deepEqual([await scan.round(probe), batches], [{ kind: "equal" }, 0]);
+});
