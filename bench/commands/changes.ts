@@ -73,12 +73,15 @@ export const security: Group = async ({ cluster, timer, replica, name }) => {
   await timer.command(replica, "tls disable");
   await timer.command(replica, "mysql rotate replication");
   await timer.command(replica, "secret rotate");
+  await timer.command(replica, "webhook setup --off --yes");
 };
 
 export const switchovers: Group = async ({ cluster, timer, primary, replica }) => {
   await timer.command(replica, "switchover --yes");
   await cluster.waitHealthy();
   await timer.command(primary, "raft trytoleader");
+  await cluster.waitHealthy();
+  await timer.command(replica, "cluster switchover --yes");
 };
 
 export const servers: Group = async ({ cluster, timer, replica }) => {
@@ -98,5 +101,9 @@ export const members: Group = async ({ cluster, timer, primary, replica }) => {
   await timer.command(primary, "cluster addidle", { args });
   await timer.command(primary, "cluster removeidle", { args });
   await timer.command(primary, "cluster add", { args });
+  await cluster.waitHealthy();
+  await timer.command(primary, "raft remove --yes", { args });
+  await timer.command(replica, "cluster leave --yes");
+  await timer.command(primary, "raft add", { args });
   await cluster.waitHealthy();
 };

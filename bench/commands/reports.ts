@@ -1,5 +1,5 @@
 /** The commands and routes that change nothing. */
-import { byClient } from "./timer.ts";
+import { byClient, outputWith } from "./timer.ts";
 import type { Group } from "./turn.ts";
 
 const plainCommands = [
@@ -55,9 +55,11 @@ export const reports: Group = async ({ cluster, timer, replica, name }) => {
   }
   for (const line of plainCommands) await timer.command(replica, line);
   await timer.command(replica, "errant show", { exits: [0, 1] });
+  // So many starts of the program can saturate the machine, and a result then lacks a member.
+  const audit = () => outputWith([0, 3], replica.xenon(["audit"]));
   await timer.work(
     `audit, ${auditReaders} at once`,
-    () => Promise.all(Array.from({ length: auditReaders }, () => replica.xenonOk("audit"))),
+    () => Promise.all(Array.from({ length: auditReaders }, audit)),
   );
   await timer.command(replica, "report", { args: [`${directory}/${name}.tar.gz`] });
 };
@@ -68,4 +70,5 @@ export const checks: Group = async ({ timer, replica }) => {
     await timer.command(replica, line, { exits: [0, 1] });
   }
   for (const line of dryRuns) await timer.command(replica, `${line} --dry-run`);
+  await timer.command(replica, "cluster failover --dry-run", { args: ["--to", replica.id] });
 };
