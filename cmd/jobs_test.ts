@@ -202,10 +202,10 @@ Deno.test("followJob() says once that it waits for an agent that has stopped res
   let calls = 0;
   const cluster: Cluster = {
     local: agent.local,
-    call: (endpoint, question) =>
+    call: (endpoint, question, deadline) =>
       question.method === "jobs.read" && calls++ > 0
         ? Promise.resolve({ failed: { kind: "unreachable", message: "refused" } })
-        : agent.call(endpoint, question),
+        : agent.call(endpoint, question, deadline),
   };
   const env = { ...context.env, now: () => calls * 250 };
   await assert.rejects(
