@@ -103,7 +103,6 @@ export const members: Group = async ({ cluster, timer, primary, replica }) => {
   await timer.command(primary, "cluster add", { args });
   await cluster.waitHealthy();
   await timer.command(primary, "raft remove --yes", { args });
-  await timer.command(replica, "cluster leave --yes");
   await timer.command(primary, "raft add", { args });
   await cluster.waitHealthy();
 };

@@ -70,5 +70,4 @@ export const checks: Group = async ({ timer, replica }) => {
     await timer.command(replica, line, { exits: [0, 1] });
   }
   for (const line of dryRuns) await timer.command(replica, `${line} --dry-run`);
-  await timer.command(replica, "cluster failover --dry-run", { args: ["--to", replica.id] });
 };
