@@ -13,6 +13,7 @@ import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { SimCluster } from "./forced_quorum.ts";
 import { onClientCommit } from "./read_only.ts";
+import type { ServerFaults } from "./server_faults.ts";
 import { plainShape } from "./shape.ts";
 import { nameOf } from "./view.ts";
 import type { ExtendedRun, RunOptions } from "./world.ts";
@@ -143,42 +144,49 @@ function partition(later: Outsider["condition"]): RunOptions {
 }
 
 /** A clone takes over the session of a voter, which still answers heartbeats. */
-function clonedVoter(when: "poll is current" | "poll is late"): RunOptions {
+function clonedVoter(when: "poll is current" | "poll is late" | "source is another"): RunOptions {
   return healthy(3, (cluster, leader, run) => {
     const original = (leader.index + 1) % 3;
     const server = cluster.servers[original]!;
     const { network, clock } = cluster;
     const isLate = when === "poll is late";
     server.pollIsLate = isLate;
+    if (when === "source is another") server.polledAs = { receivingFrom: "elsewhere:3306" };
     const open = network.firewalls.add("cutMysqlPort", { client: original, host: leader.index });
     clock.run(clock.now + (isLate ? 200 : 4000));
     new Outsider(run, leader, { serverUuid: server.origin, accountOf: nameOf(original) as NodeId });
     if (isLate) clock.run(clock.now + run.random.between(2200, 2800));
     server.pollIsLate = false;
     clock.run(clock.now + 2000);
+    server.polledAs = null;
     open();
     cutOff(cluster, leader);
   });
 }
 
-/** A voter reconnects, while its last poll still shows it without a source. */
-function reconnectsInLatePoll(cluster: SimCluster, leader: SimAgent, run: ExtendedRun): void {
-  const voter = cluster.servers[(leader.index + 1) % 3]!;
-  const { network, clock } = cluster;
-  const outsider = new Outsider(run, leader);
-  outsider.condition = "gone";
-  const open = network.firewalls.add("cutMysqlPort", { client: voter.index, host: leader.index });
-  clock.run(clock.now + 4000);
-  voter.pollIsLate = true;
-  outsider.raises = 0;
-  open();
-  within(cluster, 10, "the voter's new session", () => voter.upstream !== null);
-  clock.run(clock.now + run.random.between(2200, 2800));
-  if (outsider.raises > 0) {
-    throw new Violation("countKept", `the session of ${nameOf(voter.index)} raised the wait count`);
-  }
-  voter.pollIsLate = false;
-  demandWrites(cluster);
+/** A voter reconnects, while `fault` keeps its agent from seeing that. */
+function reconnectsUnseen(fault: Partial<ServerFaults>): RunOptions {
+  return healthy(3, (cluster, leader, run) => {
+    const voter = cluster.servers[(leader.index + 1) % 3]!;
+    const { network, clock } = cluster;
+    const outsider = new Outsider(run, leader);
+    outsider.condition = "gone";
+    const open = network.firewalls.add("cutMysqlPort", { client: voter.index, host: leader.index });
+    clock.run(clock.now + 4000);
+    Object.assign(voter, fault);
+    outsider.raises = 0;
+    open();
+    within(cluster, 10, "the voter's new session", () => voter.upstream !== null);
+    clock.run(clock.now + run.random.between(2200, 2800));
+    if (outsider.raises > 0) {
+      throw new Violation(
+        "countKept",
+        `the session of ${nameOf(voter.index)} raised the wait count`,
+      );
+    }
+    Object.assign(voter, { pollIsLate: false, polledAs: null });
+    demandWrites(cluster);
+  });
 }
 
 export const countProfiles = {
@@ -205,5 +213,9 @@ export const countProfiles = {
   }),
   clonedVoter: clonedVoter("poll is current"),
   clonedInLatePoll: clonedVoter("poll is late"),
-  reconnectsInLatePoll: healthy(3, reconnectsInLatePoll),
+  clonedBesideOtherSource: clonedVoter("source is another"),
+  reconnectsInLatePoll: reconnectsUnseen({ pollIsLate: true }),
+  reconnectsWithoutLogin: reconnectsUnseen({
+    polledAs: { health: "unknown", receivingFrom: null },
+  }),
 } satisfies Record<string, RunOptions>;

@@ -1,4 +1,5 @@
 /** Injected bugs in the wait count of a pair, and in the rules for outsiders. */
+import { addressOf } from "../../raft/model/types.ts";
 import { type Core, realCore } from "./core.ts";
 import { countProfiles } from "./count_profiles.ts";
 import type { Flaws } from "./flaws.ts";
@@ -19,6 +20,20 @@ const raisesWithoutReplica = withState((state, { at }) => {
   const acks = Object.fromEntries(Object.keys(state.acks).map((id) => [id, at]));
   return { ...state, acks, server: { ...state.server, semiSyncClients: 1 } };
 });
+
+/** The leader takes every running receiver for one that replicates from it. */
+const anySourceCounts: Core = {
+  ...realCore,
+  step(config, state, event) {
+    if (event.kind !== "received") return realCore.step(config, state, event);
+    const { message } = event.envelope;
+    const changed = message.kind === "heartbeatReply" && message.receivingFrom !== null
+      ? { ...message, receivingFrom: addressOf(config.source) }
+      : message;
+    const envelope = { ...event.envelope, message: changed };
+    return realCore.step(config, state, { ...event, envelope });
+  },
+};
 
 function outsiderBug(
   name: string,
@@ -85,6 +100,18 @@ export const countBugs: readonly InjectedBug[] = [
     name: "a poll from before a voter's session makes that session an outsider",
     options: { ...countProfiles.reconnectsInLatePoll, core: withoutFields("pollAgeMs") },
     foundBy: ["countKept"],
+    seedsMax: 10,
+  },
+  {
+    name: "a voter whose agent cannot log in makes its own session an outsider",
+    options: { ...countProfiles.reconnectsWithoutLogin, core: withoutFields("pollAgeMs") },
+    foundBy: ["countKept"],
+    seedsMax: 10,
+  },
+  {
+    name: "a receiver with another source confirms a clone's session",
+    options: { ...countProfiles.clonedBesideOtherSource, core: anySourceCounts },
+    foundBy: ["acknowledgedIsKept"],
     seedsMax: 10,
   },
 ];

@@ -12,6 +12,8 @@ export class ServerFaults {
   overloaded = false;
   /** The agent's poll has no answer yet, and has not reached its deadline. */
   pollIsLate = false;
+  /** Replaces parts of each poll, for conditions that the model lacks, such as a refused login. */
+  polledAs: Partial<ServerView> | null = null;
   /** Until then, any operation may take minutes. */
   slowUntil = 0;
   /** Changing the source does not complete. */

@@ -71,6 +71,7 @@ export function viewOf(
     server.commitFault === "unacknowledged" &&
       { waitsFor: 0, unacknowledged: { set: server.executed.text(), continues: false } },
     server.damage === "crashing" && { crashing: true, suspect: true },
+    server.polledAs,
   );
 }
 

@@ -23,7 +23,6 @@ import { startUnmanagedReplica } from "./unmanaged_replica.ts";
 
 const idleConnections = 1_000;
 const pendingSeconds = 60;
-const warningMs = 120_000;
 /** The data, its binary logs, and the copies that an ALTER, a backup and a restore make. */
 const diskMegabytes = 10_240;
 
@@ -88,7 +87,6 @@ export class Deployment {
     await waitFor(
       async () => (await agentOf(host).status())?.troubles.some((one) => one.name === name),
       `${host.name} does not report ${name}`,
-      warningMs,
     );
   }
 
