@@ -40,7 +40,11 @@ export const auditCommand = command({
       since: new Date(sinceMs).toISOString(),
       deadlineMs: context.timeoutMs ?? readMs,
     };
-    const { entries, failures } = await askAudit(cluster, gathered, query);
+    // A busy member that was late for the status may still answer within the longer deadline.
+    const nodes = gathered.nodes.map((node) =>
+      "failed" in node && node.failed.kind === "timeout" ? { id: node.id } : node
+    );
+    const { entries, failures } = await askAudit(cluster, nodes, query);
     const notes = failures.map(({ id, reason }) => `no entries from ${id}: ${oneLine(reason)}`);
     if (failures.length === gathered.nodes.length) {
       throw new CommandError("Cannot read the audit log of any member", {

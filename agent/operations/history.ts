@@ -8,7 +8,7 @@ import {
 } from "../schemas/history.ts";
 import type { Cluster } from "../transport/rpc/agents.ts";
 import type { ClusterView } from "../diagnosis/cluster/gather.ts";
-import { callEach, callPeer } from "../transport/rpc/calls.ts";
+import { callEach, type CallFailure, callPeer } from "../transport/rpc/calls.ts";
 import { type AuditEntry, type AuditQuery, newest } from "../schemas/auth.ts";
 
 export interface ClusterHistory {
@@ -52,13 +52,14 @@ export interface ClusterAudit {
   readonly failures: readonly { readonly id: string; readonly reason: string }[];
 }
 
+/** A member with a failure is not asked. */
 export async function askAudit(
   cluster: Cluster,
-  { nodes }: ClusterView,
+  nodes: readonly { readonly id: string; readonly failed?: CallFailure }[],
   { deadlineMs, ...params }: AuditQuery & { readonly deadlineMs: number },
 ): Promise<ClusterAudit> {
   const replies = await Promise.all(nodes.map(async (node) => {
-    if ("failed" in node) return { id: node.id, reason: node.failed.message };
+    if (node.failed) return { id: node.id, reason: node.failed.message };
     const answer = await callPeer(cluster, node.id, { method: "audit.read", params, deadlineMs });
     return "ok" in answer ? answer.ok : { id: node.id, reason: answer.failed.message };
   }));

@@ -1,5 +1,5 @@
 /** The commands and routes that change nothing. */
-import { byClient, outputWith } from "./timer.ts";
+import { byClient } from "./timer.ts";
 import type { Group } from "./turn.ts";
 
 const plainCommands = [
@@ -55,11 +55,9 @@ export const reports: Group = async ({ cluster, timer, replica, name }) => {
   }
   for (const line of plainCommands) await timer.command(replica, line);
   await timer.command(replica, "errant show", { exits: [0, 1] });
-  // So many starts of the program can saturate the machine, and a result then lacks a member.
-  const audit = () => outputWith([0, 3], replica.xenon(["audit"]));
   await timer.work(
     `audit, ${auditReaders} at once`,
-    () => Promise.all(Array.from({ length: auditReaders }, audit)),
+    () => Promise.all(Array.from({ length: auditReaders }, () => replica.xenonOk("audit"))),
   );
   await timer.command(replica, "report", { args: [`${directory}/${name}.tar.gz`] });
 };

@@ -1,6 +1,6 @@
 /** Times commands, API requests and their manual methods, and keeps the results by name. */
 import { dirname } from "node:path";
-import { describeResult, type ProcessResult, run } from "../../lib/process.ts";
+import { describeResult, run } from "../../lib/process.ts";
 import { stopwatch } from "../../lib/real_clock.ts";
 import { type ClusterNode, outputOf } from "../../sandbox/cluster_node.ts";
 import { median } from "../../sandbox/ledger.ts";
@@ -44,8 +44,12 @@ export class Timer {
   /** Runs `xenon LINE` on the node, and returns its output. */
   command(node: ClusterNode, line: string, options: CommandOptions = {}): Promise<string> {
     const { args = [], exits = [0], env = {}, manual } = options;
-    const start = () => node.xenon([...line.split(" "), ...args], { deadlineMs, env });
-    return this.work(line, () => outputWith(exits, start()), manual);
+    return this.work(line, async () => {
+      const result = await node.xenon([...line.split(" "), ...args], { deadlineMs, env });
+      const { ended, stdoutTail } = result;
+      if (ended.how === "exit" && exits.includes(ended.code)) return stdoutTail;
+      throw new Error(`${describeResult(result)}\n${stdoutTail}`);
+    }, manual);
   }
 
   async work<T>(name: string, work: () => Promise<T>, manual?: () => Promise<unknown>): Promise<T> {
@@ -70,14 +74,6 @@ export class Timer {
         toManual.length > 0 ? median(toManual).toFixed(1) : "",
       ]);
   }
-}
-
-/** The output of a command that ends with one of these codes. */
-export async function outputWith(exits: readonly number[], running: Promise<ProcessResult>) {
-  const result = await running;
-  const { ended, stdoutTail } = result;
-  if (ended.how === "exit" && exits.includes(ended.code)) return stdoutTail;
-  throw new Error(`${describeResult(result)}\n${stdoutTail}`);
 }
 
 async function timeOf(work: () => Promise<unknown>): Promise<number> {

@@ -111,7 +111,8 @@ export const reads = {
       throw new HttpError(400, '"since" must be a time such as 2026-07-31T15:58:00Z');
     }
     const params = { ...query, since: new Date(sinceMs).toISOString(), deadlineMs };
-    const { entries, failures } = await askAudit(cluster, (await feed.current()).gathered, params);
+    const { nodes } = (await feed.current()).gathered;
+    const { entries, failures } = await askAudit(cluster, nodes, params);
     return { entries, unreachable: failures.map(({ id }) => id) };
   },
 } satisfies Partial<Handlers>;
