@@ -171,7 +171,8 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
     if ("ok" in result) return outcomeOf(result.ok, problems, names);
     const message = `no response for ${outageMsMax / 1_000} s`;
     const failed = isUnreachable(result.failed) ? { ...result.failed, message } : result.failed;
-    throw callError(cluster.local, failed, { next: jobsAdvice });
+    const afterOutage = 'run "xenon jobs follow" there, because it resumes or rolls back the job';
+    throw callError(cluster.local, failed, { next: jobsAdvice, afterOutage });
   } catch (error) {
     if (error !== detached) throw error;
     return detachedFrom(number);

@@ -210,7 +210,7 @@ Deno.test("followJob() says once that it waits for an agent that has stopped res
   const env = { ...context.env, now: () => calls * 250 };
   await assert.rejects(
     followJob(cluster, { number: 7, context: { ...context, env } }),
-    /no response for 30 s/,
+    { message: /no response for 30 s/, next: /, and then run "xenon jobs follow" there/ },
   );
   assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), [
     ...lines.slice(0, 2),

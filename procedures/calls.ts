@@ -16,6 +16,8 @@ export interface ErrorWording {
   /** Completes "Cannot ...". Omitted if the agent's own messages state what failed. */
   readonly action?: string;
   readonly next: string;
+  /** The step after an unreachable agent is back, if no other member can take its place. */
+  readonly afterOutage?: string;
 }
 
 /** Calls one agent, by default the local one. Throws a `Refusal` with the next step if that fails. */
@@ -36,10 +38,10 @@ export function callError(
 ): Refusal {
   const { kind, message } = failure;
   if (isUnreachable(failure)) {
+    const then = wording?.afterOutage ? `and then ${wording.afterOutage}` : `or ${elsewhere}`;
+    const first = kind === "refused" ? `start it with ${agentControl(node).start}` : lateNext;
     return new Refusal(`Cannot reach the agent at "${node}": ${message}`, {
-      next: kind === "refused"
-        ? `start it with ${agentControl(node).start}, or ${elsewhere}`
-        : lateNext,
+      next: `${first}, ${then}`,
     });
   }
   if (kind === "denied" || wording === undefined) {
@@ -56,7 +58,7 @@ export function callError(
 
 const elsewhere = "run the command on another member";
 const lateNext = "check that its host is reachable and its agent is not frozen or overloaded, " +
-  `allow more time with --timeout, or ${elsewhere}`;
+  "allow more time with --timeout";
 
 /** "NODE: reason" for each failed call. */
 export function failuresIn(results: readonly NodeResult<unknown>[]): readonly string[] {

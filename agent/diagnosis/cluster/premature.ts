@@ -36,7 +36,7 @@ function beforeRebuild(needs: Precondition, status: NodeStatus, cluster: Gathere
   const { id: self, role, mysql } = status;
   const { nodes, view } = cluster;
   if (hasWarning(status, "unlogged_writes")) {
-    return "once the rows that only this server has are copied to the primary, and then with --force";
+    return "once the rows that only this server has are copied to the primary (then add --force)";
   }
   if (["", self].includes(view.leader)) return "once another member is the primary";
   const members = nodes.map((node) => candidateOf(node.id, "ok" in node ? node.ok : null));

@@ -4,8 +4,9 @@ import { isCompared, type Member } from "./report.ts";
 
 type Difference = VerifyReport["differences"][number];
 
-export const copyRowsAdvice = "copy the rows that are needed to the primary, for example with " +
-  '"mysqldump --set-gtid-purged=OFF"';
+export const copyRowsAdvice = "copy the rows that are needed to the primary " +
+  '("mysqldump --set-gtid-purged=OFF" overwrites whole tables there; an INSERT stops this ' +
+  "server's applier until it is rebuilt with --force)";
 
 /** The examples that a record of unlogged writes has at most. */
 export const tablesMax = 5;

@@ -128,7 +128,7 @@ function findingOf({ kind, path }: DeletedLogs, leads: boolean): Finding {
     return {
       name: "binlog_index_stale",
       message,
-      fix: `run ${purge}`,
+      fix: `run ${purge}, which also removes the older logs`,
       sql: purge,
     };
   }
