@@ -34,6 +34,8 @@ export class ServerFinder {
   /** The last report from a local server at the configured address. */
   #reported: ReportedIdentity | null = null;
   #answer: IdentityResult = { kind: "unreachable" };
+  /** Decided when the answer arrives, because a rebuild may replace the server's files soon after. */
+  #remoteServer: string | null = null;
   #askAt = -Infinity;
   #refusals = 0;
   /** The paths at which the process was last found. Its option file may since have been removed. */
@@ -77,7 +79,7 @@ export class ServerFinder {
   /** The process of this node's server, or null. */
   async find(): Promise<ServerProcess | null> {
     if (performance.now() >= this.#askAt) await this.#query();
-    this.#foreignServer = this.#remoteServer();
+    this.#foreignServer = this.#remoteServer;
     this.#foreignPid = 0;
     if (this.#foreignServer !== null) return null;
     const written = await this.#settings.written();
@@ -108,7 +110,7 @@ export class ServerFinder {
       );
     }
     await this.#query();
-    const reason = this.#foreignServer ?? this.#remoteServer() ?? addressInUse(this.#answer);
+    const reason = this.#foreignServer ?? this.#remoteServer ?? addressInUse(this.#answer);
     if (reason !== null) throw new Error(`Cannot start mysqld: ${reason}`);
   }
 
@@ -120,6 +122,7 @@ export class ServerFinder {
   async #ask(): Promise<void> {
     const answer = await this.#settings.ask?.() ?? { kind: "unreachable" };
     this.#answer = answer;
+    this.#remoteServer = describeRemote(answer);
     const now = performance.now();
     if (answer.kind === "shut") {
       this.#askAt = now + backoffMs(afterRefusal, this.#refusals++);
@@ -127,7 +130,7 @@ export class ServerFinder {
     }
     this.#refusals = 0;
     this.#askAt = answer.kind === "unreachable" ? now : now + askAgainMs;
-    if (answer.kind === "server" && isOfThisHost(answer.is)) await this.#accept(answer.is);
+    if (answer.kind === "server" && this.#remoteServer === null) await this.#accept(answer.is);
   }
 
   async #accept(server: ReportedIdentity): Promise<void> {
@@ -140,18 +143,15 @@ export class ServerFinder {
     }
     this.#mismatch = mismatch;
   }
+}
 
-  /**
-   * Detects a non-local server at the configured address, such as a container with a published
-   * port.
-   */
-  #remoteServer(): string | null {
-    if (this.#answer.kind !== "server" || isOfThisHost(this.#answer.is)) return null;
-    const { hostname, dataDirectory, address } = this.#answer.is;
-    return `the server at ${address} is not a process on this host: it reports the host name ` +
-      `${JSON.stringify(hostname)} and the data directory ${JSON.stringify(dataDirectory)}; ` +
-      "check mysql.host, mysql.port and mysql.socket";
-  }
+/** Detects a non-local server at the configured address, such as a container with a published port. */
+function describeRemote(answer: IdentityResult): string | null {
+  if (answer.kind !== "server" || isOfThisHost(answer.is)) return null;
+  const { hostname, dataDirectory, address } = answer.is;
+  return `the server at ${address} is not a process on this host: it reports the host name ` +
+    `${JSON.stringify(hostname)} and the data directory ${JSON.stringify(dataDirectory)}; ` +
+    "check mysql.host, mysql.port and mysql.socket";
 }
 
 function addressInUse(answer: IdentityResult): string | null {
