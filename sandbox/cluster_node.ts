@@ -351,9 +351,14 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
 
   /** The end of the agent's and the server's logs, for an error message. */
   logTail(): string {
-    const tails = this.logFiles().filter(existsSync).map((path) =>
-      Deno.readTextFileSync(path).slice(-logTailMax)
-    );
+    const tails = this.logFiles().filter(existsSync).map((path) => {
+      try {
+        return Deno.readTextFileSync(path).slice(-logTailMax);
+      } catch (error) {
+        // The disk may have lost power, which must not hide the failure that is being reported.
+        return String(error);
+      }
+    });
     return `${this.id}: ${tails.join("\n")}`;
   }
 

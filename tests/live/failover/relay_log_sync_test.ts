@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { pause } from "../../../lib/real_clock.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { advised, limit, runCommand } from "../remedies/steps.ts";
+import { adviceOf, advised, limit, runCommand } from "../remedies/steps.ts";
 import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
 
 /** The promised 0.25 s, and time for a busy machine. */
@@ -12,7 +12,7 @@ const rowCount = 300;
 
 await testWithHosts("the advised failover keeps what was only in relay logs", async () => {
   await using cluster = await startCluster({ hosts: "namespace", ownDisks: true, vip: false });
-  const { primary, replica, replicas } = await cluster.roles();
+  const { primary, replicas } = await cluster.roles();
   await primary.sql("CREATE DATABASE shop", "CREATE TABLE shop.t (id INT PRIMARY KEY, n BLOB)");
   await using locks = new AsyncDisposableStack();
   for (const node of replicas) {
@@ -39,6 +39,11 @@ await testWithHosts("the advised failover keeps what was only in relay logs", as
 
   await Promise.all(replicas.map((node) => node.returnPower()));
   await Promise.all(replicas.map((node) => node.waitUntilReady()));
+  // The advice names the replica that has kept more of the last writes.
+  const replica = await cluster.waitFor(async () => {
+    const advice = (await adviceOf(cluster)).find(({ name }) => name === "forced_failover");
+    return replicas.find(({ id }) => id === advice?.node);
+  });
   const { fix } = await advised(cluster, replica, "forced_failover");
   assert.equal(await cluster.primary(), null, "an election has relied on the relay logs");
   await runCommand(replica, fix);

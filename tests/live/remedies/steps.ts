@@ -65,7 +65,7 @@ export async function runSteps<Node extends ClusterNode>(
 }
 
 /** Polling with the command itself would take most of a core. */
-async function adviceOf(cluster: Cluster): Promise<readonly Advice[]> {
+export async function adviceOf(cluster: Cluster): Promise<readonly Advice[]> {
   const nodes = await Promise.all(cluster.nodes.map(async (node): Promise<StatusResult> => {
     const { id } = node;
     const ok = await node.status();
