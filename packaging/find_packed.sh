@@ -28,6 +28,8 @@ describe_files() {
 
 # True if the files are unchanged since they were last verified. Any user may use root's cache.
 is_intact() {
+  # The mount may have become noexec since then.
+  [ -x "$runtime" ] || return 1
   [ -s "$stamp" ] && { [ -O "$stamp" ] || [ ! -O "$cache" ]; } || return 1
   recorded=
   while read -r line; do recorded="$recorded$line
