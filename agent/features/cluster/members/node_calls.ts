@@ -2,6 +2,7 @@
 import type { Position } from "../../../../raft/model/types.ts";
 import type { Clock } from "../../../ports.ts";
 import { callPeer, isError, type Peers } from "../../../transport/rpc/calls.ts";
+import { statusOrNull } from "../../peer_calls.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
 import { wait } from "../../../../lib/clock.ts";
 import {
@@ -24,6 +25,7 @@ export class NotCaughtUp extends Error {
 }
 
 const readMs = 10_000;
+const statusMs = 2_000;
 const stepMs = 25_000;
 const pollMs = 200;
 /** How long one attempt of `cluster add` waits for a replica. */
@@ -41,7 +43,9 @@ async function readNode({ peers }: Caller, id: string): Promise<NodeReplication>
     deadlineMs: readMs,
   });
   if ("ok" in answer) return answer.ok;
-  const error = answer.failed.message;
+  // The node's login may have hung, and its agent knows why by now.
+  const status = answer.failed.kind === "timeout" ? await statusOrNull(peers, id, statusMs) : null;
+  const error = status && status.mysql.state !== "ALIVE" ? status.message : answer.failed.message;
   return { id, mysql: "", witness: false, server: null, error, vip: null, managers: [] };
 }
 
