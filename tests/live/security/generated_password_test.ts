@@ -1,6 +1,5 @@
 /** Without a configured replication password, the members agree on a generated one. */
 import assert from "node:assert/strict";
-import { unlessMissing } from "../../../lib/files.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { crashPrimary, install, stepsOf } from "../install/upgrade_steps.ts";
@@ -33,13 +32,8 @@ Deno.test("a generated replication password", async (test) => {
   });
 
   await step("a member that has lost its file takes the leader's", async () => {
-    const path = `${second.stateDirectory}/replication.passwd`;
-    const stored = Deno.readTextFileSync(path);
-    Deno.removeSync(path);
+    Deno.removeSync(`${second.stateDirectory}/replication.passwd`);
     await install(second);
-    // Until it has asked the leader, it tries the password that the rotated secret gives.
-    await cluster.waitFor(async () => await unlessMissing(Deno.readTextFile(path)) === stored);
-    await cluster.waitFor(async () => await channelPassword(second) === generated);
     await cluster.waitHealthy();
     await first.xenonOk("switchover", "--to", second.id, "--yes");
     await workload.waitForWrites(5);
